@@ -30,6 +30,8 @@ struct Ends {
     latest: Option<WallTime>,
     /// By the entries on the data servers.
     logged: Option<WallTime>,
+    /// By the catalog that is being recovered.
+    in_catalog: Option<WallTime>,
 }
 
 impl LoggedLimits {
@@ -45,6 +47,8 @@ impl LoggedLimits {
         ends.latest = ends.latest.max(Some(until));
         if source == EntrySource::DataServers {
             ends.logged = ends.logged.max(Some(until));
+        } else {
+            ends.in_catalog = ends.in_catalog.max(Some(until));
         }
     }
 
@@ -60,6 +64,9 @@ impl LoggedLimits {
         for (period, ends) in self.periods.iter().filter(|(period, _)| period.id == *id) {
             let Some(until) = ends.latest else { continue };
             former.add(period.clone(), until);
+            if period.cancels_all() {
+                former.cancelled_in_catalog_until = former.cancelled_in_catalog_until.max(ends.in_catalog);
+            }
             // A command may have changed a stale catalog directly, which only an API server would have noticed.
             let is_unlogged = ends.logged != ends.latest;
             let was_clock_set_back = now.is_some_and(|now| now < until);
@@ -84,6 +91,8 @@ impl LoggedLimits {
 pub(super) struct FormerLimits {
     /// Each with its end.
     periods: BTreeMap<LimitPeriod, WallTime>,
+    /// Up to when the catalog that is being recovered has all periods as cancelled.
+    cancelled_in_catalog_until: Option<WallTime>,
 }
 
 impl FormerLimits {
@@ -109,6 +118,11 @@ impl FormerLimits {
         self.periods.iter().filter(|(period, _)| period.cancels_all()).map(|(_, until)| *until).max()
     }
 
+    /// Whether there is a cancellation, and the catalog that is being recovered already has the latest one.
+    pub(super) fn is_cancellation_in_catalog(&self) -> bool {
+        self.cancelled_in_catalog_until.is_some() && self.cancelled_in_catalog_until >= self.cancelled_until()
+    }
+
     fn last_end(&self) -> Option<WallTime> {
         self.periods.values().max().copied()
     }
@@ -120,15 +134,24 @@ impl FormerLimits {
             let until = self.last_end().map_or(now, |last| last.max(now));
             cancelled.cancel(&BucketId::from_record(record), WallTime::EPOCH, until);
         }
-        cancelled.changes()
+        cancelled.changes_where(LimitPeriod::cancels_all)
     }
 
-    /// What a catalog must adopt.
-    pub(super) fn changes(&self) -> Vec<Change> {
+    /// What a catalog must adopt to keep the cancellation that these periods include, if there is one.
+    pub(super) fn earlier_cancellation(&self) -> Vec<Change> {
+        self.changes_where(LimitPeriod::cancels_all)
+    }
+
+    /// What a catalog must adopt besides that.
+    pub(super) fn ordinary_periods(&self) -> Vec<Change> {
+        self.changes_where(|period| !period.cancels_all())
+    }
+
+    fn changes_where(&self, is_wanted: impl Fn(&LimitPeriod) -> bool) -> Vec<Change> {
         let change = |(period, until): (&LimitPeriod, &WallTime)| Change {
             subject: Subject::Limit(period.clone()),
             revision: until.as_millis(),
         };
-        self.periods.iter().map(change).collect()
+        self.periods.iter().filter(|(period, _)| is_wanted(period)).map(change).collect()
     }
 }

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::catalog::history::{HistoryRequest, MAX_TICK};
-use crate::catalog::interface::{BlobRequest, GarbageRequest};
+use crate::catalog::interface::{BlobRequest, GarbageRequest, RecoveryRequest};
 use crate::catalog::lock::{self, BucketLock};
 use crate::catalog::version_listing::WhichVersion;
 use crate::object::Retention;
@@ -38,6 +38,15 @@ pub(super) enum Step {
     SwitchWindowOff,
     /// Loses the catalog, and recovers it while some disks are not read.
     RecoverWithoutSomeDisks,
+}
+
+/// What happens to the log after an incomplete recovery, before the missing disk returns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Meanwhile {
+    /// A catalog that may lack objects makes no checkpoint.
+    Nothing,
+    /// `lode server` declares the catalog whole if the redundancy covers the missing disk. A checkpoint then replaces the batches.
+    Checkpoint,
 }
 
 /// A store, and the moments to which an undo can go back.
@@ -172,6 +181,23 @@ impl Run {
         self.store.lose_catalog();
         self.recover_without_some_disks();
         versions
+    }
+
+    /// A disk leaves between the two lists of steps, and is still missing when the catalog is lost. When it returns, the new catalog
+    /// is recovered again. Versions below all real ones may return, but none may come between them.
+    fn check_return_after_incomplete_recovery(&mut self, before: &[Step], while_away: &[Step], meanwhile: Meanwhile) {
+        let on_old_disk = self.take_with_absent_disk(before, while_away);
+        let expected = self.visible_versions();
+        self.take(Step::RecoverWithoutSomeDisks);
+        if meanwhile == Meanwhile::Checkpoint {
+            self.store.answer(Request::Recovery(RecoveryRequest::HoldParts { hold: false }));
+            self.store.make_checkpoint();
+            self.store.collect();
+        }
+        self.return_disk(&on_old_disk);
+        self.store.recover();
+        let found = self.visible_versions();
+        assert!(found.starts_with(&expected) && found.first() == expected.first(), "{found:?} of {expected:?}");
     }
 
     /// A backup from between the two lists of steps is recovered while a disk is missing that holds a copy of each of its versions.
@@ -680,6 +706,54 @@ fn a_held_version_null_stays_if_the_missing_disks_have_the_end_of_the_suspension
     assert!(run.visible_versions().contains(&Version::FIRST));
 }
 
+#[test]
+fn a_replaced_version_does_not_push_out_another_when_its_disk_returns_after_an_incomplete_recovery() {
+    for meanwhile in [Meanwhile::Nothing, Meanwhile::Checkpoint] {
+        Run::new().check_return_after_incomplete_recovery(&WRITE_NULL_IN_THE_MIDDLE, &REPLACE_NULL, meanwhile);
+    }
+}
+
+#[test]
+fn a_version_that_an_accepted_catalog_has_kept_survives_an_interrupted_recovery_of_an_older_backup() {
+    for requests in 0.. {
+        let mut run = Run::new();
+        let older_backup = run.backup();
+        run.take_all(&WRITE_NULL_IN_THE_MIDDLE);
+        let null = run.store.versions_of(path()).swap_remove(1);
+        let accepted = run.backup();
+        run.take_all(&[Step::Put, Step::Remove(0)]);
+        run.return_disk(&[null.blob]);
+        run.accept(accepted);
+
+        run.restore(older_backup);
+        let survey = run.store.survey(false).unwrap();
+        *run.store.requests_left.lock().unwrap() = Some(requests);
+        let has_finished = at_once(survey.mend(Choices::default(), CatalogId::new(97))).is_ok();
+        *run.store.requests_left.lock().unwrap() = None;
+        run.store.recover();
+        assert!(run.visible_versions().contains(&null.version), "interrupted after {requests} requests");
+        if has_finished {
+            return;
+        }
+    }
+}
+
+#[test]
+fn a_version_that_an_accepted_catalog_has_kept_returns_with_its_disk_after_an_incomplete_recovery() {
+    let mut run = Run::new();
+    run.take_all(&WRITE_NULL_IN_THE_MIDDLE);
+    let null = run.store.versions_of(path()).swap_remove(1);
+    let accepted = run.backup();
+    run.take_all(&[Step::Put, Step::Remove(0)]);
+    run.accept(accepted);
+    run.hide([null.blob]);
+    run.take(Step::RecoverWithoutSomeDisks);
+    run.return_disk(&[null.blob]);
+    run.store.recover();
+
+    assert!(run.visible_versions().contains(&null.version));
+}
+
 fn any_write_or_removal() -> impl Strategy<Value = Step> {
     prop_oneof![3 => Just(Step::Put), 1 => Just(Step::Delete), 2 => (0..4_usize).prop_map(Step::Remove)]
 }
@@ -788,6 +862,17 @@ proptest! {
         let expected = run.recover_old_disk_beside_missing_one(&[&rules, &before[..]].concat(), &while_away);
         let found = run.visible_versions();
         prop_assert!(found.starts_with(&expected) && found.first() == expected.first(), "{found:?} of {expected:?}");
+    }
+
+    #[test]
+    fn a_disk_that_returns_after_an_incomplete_recovery_displaces_no_version(
+        limit in 1..4_u32,
+        before in any_steps_with_suspensions(),
+        while_away in any_steps_with_suspensions(),
+        meanwhile in prop::sample::select(vec![Meanwhile::Nothing, Meanwhile::Checkpoint]),
+    ) {
+        let rules = [ENABLE, Step::SetLimit(Retention::Old(limit))];
+        Run::new().check_return_after_incomplete_recovery(&[&rules, &before[..]].concat(), &while_away, meanwhile);
     }
 
     #[test]

@@ -93,6 +93,7 @@ impl Planner<'_, '_> {
             let limits =
                 Limits { bucket: self.bucket, rules: self.rules, is_log_complete: self.survey.is_log_complete() };
             self.drop_displaced(Displaced::find(findings, &self.candidates, hints, limits));
+            self.drop_replaced_that_catalog_has_left_out();
             if !limits.is_log_complete {
                 self.drop_by_confirmed_hints(limits);
                 self.drop_deleted_candidates();
@@ -125,25 +126,52 @@ impl Planner<'_, '_> {
             return;
         }
         self.retain_confirmed(&mut hints.replacements);
-        let replaced_at: BTreeMap<WriteOrder, WallTime> =
-            hints.replacements.iter().map(|hint| (hint.replaced, hint.by.written)).collect();
+        // The replaced versions may still be on the unread disks, so the next recovery needs these entries.
+        self.plan.logged.extend(hints.replacements.iter().map(|hint| hint.change.clone()));
+        self.plan.deduplicate_logged();
+
         let as_if_complete = Limits { is_log_complete: true, ..limits };
         let without_hints = Displaced::find(findings, &self.candidates, &Hints::default(), as_if_complete);
         let pushed_out = BTreeSet::from_iter(without_hints.beyond_limit);
-        let last_with_id = self.last_write_with_id();
-
         let hinted = Displaced::find(findings, &self.candidates, &hints, limits);
-        for blob in hinted.replaced {
-            let Some(order) = self.candidates[&blob].write_order() else { continue };
-            let Some((&next_replaced, &time)) = replaced_at.range(order..).next() else { continue };
-            // A version `null` before the named one has no entry of its own, and has stayed if it was locked.
-            if next_replaced == order || self.bucket.had_no_object_lock_at(time, last_with_id) {
-                self.drop_unless_kept(blob, CatalogLock::Outdated);
-            }
+        for blob in self.certainly_replaced(&hints) {
+            self.drop_unless_kept(blob, CatalogLock::Outdated);
         }
         for blob in hinted.beyond_limit.into_iter().filter(|blob| pushed_out.contains(blob)) {
             self.drop_unless_kept(blob, CatalogLock::MayStillApply);
         }
+    }
+
+    /// Hints are cancelled because a catalog may have kept versions against them. If the catalog that is being recovered has both the
+    /// hint and its cancellation, and lacks the version, then none has. Such a version is on a disk that returns after an incomplete
+    /// recovery. An accepted catalog never gets the hints of the writes that it gives up.
+    fn drop_replaced_that_catalog_has_left_out(&mut self) {
+        if !self.bucket.former_limits.is_cancellation_in_catalog() {
+            return;
+        }
+        let mut hints = self.survey.undoubted_hints(self.findings, None);
+        hints.replacements.retain(|hint| self.findings.replacements_in_catalog.contains(&hint.change.subject));
+        self.retain_confirmed(&mut hints.replacements);
+        for blob in self.certainly_replaced(&hints) {
+            if self.candidates[&blob].held.is_none() {
+                self.drop_unless_kept(blob, CatalogLock::Outdated);
+            }
+        }
+    }
+
+    /// The candidates that these hints show as replaced, even if a part of the log is unread.
+    fn certainly_replaced(&self, hints: &Hints) -> Vec<BlobId> {
+        let replaced_at: BTreeMap<WriteOrder, WallTime> =
+            hints.replacements.iter().map(|hint| (hint.replaced, hint.by.written)).collect();
+        let last_with_id = self.last_write_with_id();
+        let mut replaced = replaced_by_hints(self.findings, &self.candidates, hints, self.rules);
+        replaced.retain(|blob| {
+            let Some(order) = self.candidates[blob].write_order() else { return false };
+            let Some((&next_replaced, &time)) = replaced_at.range(order..).next() else { return false };
+            // A version `null` before the named one has no entry of its own, and has stayed if it was locked.
+            next_replaced == order || self.bucket.had_no_object_lock_at(time, last_with_id)
+        });
+        replaced
     }
 
     /// Keeps the replacements whose write was found, or is certainly gone itself.
