@@ -134,24 +134,15 @@ impl FormerLimits {
             let until = self.last_end().map_or(now, |last| last.max(now));
             cancelled.cancel(&BucketId::from_record(record), WallTime::EPOCH, until);
         }
-        cancelled.changes_where(LimitPeriod::cancels_all)
+        cancelled.changes()
     }
 
-    /// What a catalog must adopt to keep the cancellation that these periods include, if there is one.
-    pub(super) fn earlier_cancellation(&self) -> Vec<Change> {
-        self.changes_where(LimitPeriod::cancels_all)
-    }
-
-    /// What a catalog must adopt besides that.
-    pub(super) fn ordinary_periods(&self) -> Vec<Change> {
-        self.changes_where(|period| !period.cancels_all())
-    }
-
-    fn changes_where(&self, is_wanted: impl Fn(&LimitPeriod) -> bool) -> Vec<Change> {
+    /// What a catalog must adopt.
+    pub(super) fn changes(&self) -> Vec<Change> {
         let change = |(period, until): (&LimitPeriod, &WallTime)| Change {
             subject: Subject::Limit(period.clone()),
             revision: until.as_millis(),
         };
-        self.periods.iter().filter(|(period, _)| is_wanted(period)).map(change).collect()
+        self.periods.iter().map(change).collect()
     }
 }

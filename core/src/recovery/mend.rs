@@ -290,29 +290,13 @@ impl Survey<'_> {
                 revisions.insert(subject, deletion.deleted.as_millis());
             }
         }
-        let periods = buckets.values().flat_map(|plan| plan.former_limits.ordinary_periods());
+        let periods = buckets.values().flat_map(|plan| plan.former_limits.changes());
         for Change { subject, revision } in buckets.values().flat_map(BucketPlan::corrections).chain(periods) {
             let latest = revisions.entry(subject).or_default();
             *latest = revision.max(*latest);
         }
         self.io.adopt(to_changes(revisions), Revision::AsLogged).await?;
         self.adopt_unlogged_retention(buckets).await
-    }
-
-    /// Adopts the cancellations of all [former limits](super::limits), which also cancel the hints.
-    ///
-    /// This comes as late as possible, for the next attempt after an interruption. That one would ignore the cancelled hints. It
-    /// would also assume that a catalog with a cancellation has all the versions that were kept because of it.
-    async fn adopt_cancellations(&self, buckets: &Buckets) -> Result<(), RecoveryError> {
-        let cancellation = |plan: &BucketPlan| {
-            if self.is_log_complete() {
-                plan.former_limits.earlier_cancellation()
-            } else {
-                // What was not read may tell of higher limits. The new cancellation includes any earlier one.
-                self.cancel_limits(plan, plan.wanted.as_ref())
-            }
-        };
-        self.io.adopt(buckets.values().flat_map(cancellation).collect(), Revision::AsLogged).await
     }
 
     /// Adds the retentions to the log that are known only from the operator, a backup or the blobs. Clients get version IDs from
@@ -393,7 +377,12 @@ impl Survey<'_> {
                 io.write(Request::Server(ServerRequest::Register { uploader })).await?;
             }
         }
-        self.adopt_cancellations(buckets).await?;
+        // What was not read may tell of higher limits. Cancelling them also cancels the hints, which the next attempt needs if this
+        // one is interrupted. So it comes as late as possible.
+        if !self.is_log_complete() {
+            let cancellations = buckets.values().flat_map(|plan| self.cancel_limits(plan, plan.wanted.as_ref()));
+            io.adopt(cancellations.collect(), Revision::AsLogged).await?;
+        }
         io.write(Request::Recovery(RecoveryRequest::Renew { id })).await?;
         Ok(())
     }

@@ -143,8 +143,8 @@ impl Planner<'_, '_> {
     }
 
     /// Hints are cancelled because a catalog may have kept versions against them. If the catalog that is being recovered has both the
-    /// hint and its cancellation, and lacks the version, then none has. Such a version is on a disk that returns after an incomplete
-    /// recovery. An accepted catalog never gets the hints of the writes that it gives up.
+    /// hint and its cancellation, and lacks the version, then the recovery that cancelled the hint has not kept it. Such a version is
+    /// on a disk that returns after an incomplete recovery. An accepted catalog never gets the hints of the writes that it gives up.
     fn drop_replaced_that_catalog_has_left_out(&mut self) {
         if !self.bucket.former_limits.is_cancellation_in_catalog() {
             return;
