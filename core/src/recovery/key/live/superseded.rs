@@ -142,9 +142,12 @@ impl Planner<'_, '_> {
         }
     }
 
-    /// Hints are cancelled because a catalog may have kept versions against them. If the catalog that is being recovered has both the
-    /// hint and its cancellation, and lacks the version, then the recovery that cancelled the hint has not kept it. Such a version is
-    /// on a disk that returns after an incomplete recovery. An accepted catalog never gets the hints of the writes that it gives up.
+    /// Keeps replaced versions from returning with a disk that an earlier recovery has not read.
+    ///
+    /// That recovery has cancelled all hints, to protect the versions that it kept. Its catalog has those versions. So if that
+    /// catalog is the one being recovered, its own hints still apply to the versions that it lacks.
+    ///
+    /// Only its own hints count, because the disks may also have those of writes that an accepted catalog has given up.
     fn drop_replaced_that_catalog_has_left_out(&mut self) {
         if !self.bucket.former_limits.is_cancellation_in_catalog() {
             return;
