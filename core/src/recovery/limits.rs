@@ -30,8 +30,6 @@ struct Ends {
     latest: Option<WallTime>,
     /// By the entries on the data servers.
     logged: Option<WallTime>,
-    /// By the catalog that is being recovered.
-    in_catalog: Option<WallTime>,
 }
 
 impl LoggedLimits {
@@ -47,8 +45,6 @@ impl LoggedLimits {
         ends.latest = ends.latest.max(Some(until));
         if source == EntrySource::DataServers {
             ends.logged = ends.logged.max(Some(until));
-        } else {
-            ends.in_catalog = ends.in_catalog.max(Some(until));
         }
     }
 
@@ -64,8 +60,9 @@ impl LoggedLimits {
         for (period, ends) in self.periods.iter().filter(|(period, _)| period.id == *id) {
             let Some(until) = ends.latest else { continue };
             former.add(period.clone(), until);
+            // Cancelling a cancellation would only lose its reason.
             if period.cancels_all() {
-                former.cancelled_in_catalog_until = former.cancelled_in_catalog_until.max(ends.in_catalog);
+                continue;
             }
             // A command may have changed a stale catalog directly, which only an API server would have noticed.
             let is_unlogged = ends.logged != ends.latest;
@@ -91,8 +88,6 @@ impl LoggedLimits {
 pub(super) struct FormerLimits {
     /// Each with its end.
     periods: BTreeMap<LimitPeriod, WallTime>,
-    /// Up to when the catalog that is being recovered has all periods as cancelled.
-    cancelled_in_catalog_until: Option<WallTime>,
 }
 
 impl FormerLimits {
@@ -118,9 +113,10 @@ impl FormerLimits {
         self.periods.iter().filter(|(period, _)| period.cancels_all()).map(|(_, until)| *until).max()
     }
 
-    /// Whether there is a cancellation, and the catalog that is being recovered already has the latest one.
-    pub(super) fn is_cancellation_in_catalog(&self) -> bool {
-        self.cancelled_in_catalog_until.is_some() && self.cancelled_in_catalog_until >= self.cancelled_until()
+    /// The same, without the cancellations whose only reason is that the log was incomplete.
+    pub(super) fn given_up_until(&self) -> Option<WallTime> {
+        let may_give_up_writes = |period: &LimitPeriod| period.cancels_all() && period.end != PeriodEnd::Unread;
+        self.periods.iter().filter(|(period, _)| may_give_up_writes(period)).map(|(_, until)| *until).max()
     }
 
     fn last_end(&self) -> Option<WallTime> {
@@ -128,11 +124,12 @@ impl FormerLimits {
     }
 
     /// Returns what a catalog must adopt to cancel these periods, and the part up to `now` of the one that the bucket is in.
-    pub(super) fn cancellation(&self, record: &BucketRecord, now: WallTime) -> Vec<Change> {
+    pub(super) fn cancellation(&self, record: &BucketRecord, now: WallTime, end: PeriodEnd) -> Vec<Change> {
         let mut cancelled = Self::default();
         if !record.bucket.is_hidden() {
             let until = self.last_end().map_or(now, |last| last.max(now));
-            cancelled.cancel(&BucketId::from_record(record), WallTime::EPOCH, until);
+            let id = BucketId::from_record(record);
+            cancelled.add(LimitPeriod { id, retention: Retention::Unlimited, since: WallTime::EPOCH, end }, until);
         }
         cancelled.changes()
     }

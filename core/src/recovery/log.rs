@@ -277,9 +277,6 @@ impl Log {
             }
             Subject::Replaced { path, version, by, .. } => {
                 io.put_line(&format!("key {path}\0replaced {version} {by}"), &format!("replaced {}", logged.entry))?;
-                if source != EntrySource::DataServers {
-                    io.put_line(&format!("key {path}\0own {version} {by}"), &format!("own {}", logged.entry))?;
-                }
             }
             Subject::Upload(_) => io.put_entry("upload", &logged)?,
             Subject::Sharing { .. } => io.put_entry("sharing", &logged)?,

@@ -25,7 +25,7 @@ use super::sort_file::{Groups, corrupt_sort_file};
 use super::{Choices, Event, PAGE, Pass, RecoveryError, Survey};
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
-use crate::catalog::changes::{self, BucketField, Change, Fact, Subject};
+use crate::catalog::changes::{self, BucketField, Change, Fact, PeriodEnd, Subject};
 use crate::catalog::history::{BucketId, Recovered};
 use crate::catalog::interface::{Answer, RecoveryRequest, Request, RunAnswer, ServerRequest};
 use crate::catalog::rebuild::above_all;
@@ -112,7 +112,9 @@ impl Survey<'_> {
         let access = self.log.keys.values().chain(self.log.admin_records.values());
         settings.extend(access.map(|logged| logged.entry.change.clone()));
         // The writes that are given up may stay on the disks for a while, and must not push this catalog's versions out.
-        settings.extend(buckets.values().flat_map(|plan| self.cancel_limits(plan, plan.present.as_ref())));
+        settings.extend(
+            buckets.values().flat_map(|plan| self.cancel_limits(plan, plan.present.as_ref(), PeriodEnd::Changed)),
+        );
         io.adopt(settings, Revision::AboveLog).await?;
         let mut keys = io.groups("key");
         while let plans @ [_, ..] = &*self.next_plans(&mut keys, &buckets, choices, Pass::Writing)? {
@@ -143,9 +145,9 @@ impl Survey<'_> {
     }
 
     /// What the catalog must adopt so that later recoveries apply no [former limit](super::limits) to the writes up to now.
-    fn cancel_limits(&self, plan: &BucketPlan, settings: Option<&BucketSettings>) -> Vec<Change> {
+    fn cancel_limits(&self, plan: &BucketPlan, settings: Option<&BucketSettings>, end: PeriodEnd) -> Vec<Change> {
         let now = self.last_write_time().max(self.now.unwrap_or(WallTime::EPOCH));
-        settings.map(|settings| plan.former_limits.cancellation(&settings.record, now)).unwrap_or_default()
+        settings.map(|settings| plan.former_limits.cancellation(&settings.record, now, end)).unwrap_or_default()
     }
 
     async fn read_and_plan_buckets(&self, choices: Choices) -> Result<Buckets, RecoveryError> {
@@ -380,7 +382,8 @@ impl Survey<'_> {
         // What was not read may tell of higher limits. Cancelling them also cancels the hints, which the next attempt needs if this
         // one is interrupted. So it comes as late as possible.
         if !self.is_log_complete() {
-            let cancellations = buckets.values().flat_map(|plan| self.cancel_limits(plan, plan.wanted.as_ref()));
+            let cancellations =
+                buckets.values().flat_map(|plan| self.cancel_limits(plan, plan.wanted.as_ref(), PeriodEnd::Unread));
             io.adopt(cancellations.collect(), Revision::AsLogged).await?;
         }
         io.write(Request::Recovery(RecoveryRequest::Renew { id })).await?;

@@ -41,6 +41,9 @@ pub enum PeriodEnd {
     Changed,
     /// The limit still applied at the end. Only development builds of 0.2.0 have stored such periods.
     Trimmed,
+    /// A recovery could not read the whole log. The period is unlimited, and cancels the earlier ones. Unlike other cancellations,
+    /// it does not mean that writes may have been given up.
+    Unread,
 }
 
 impl LimitPeriod {
@@ -68,6 +71,7 @@ impl LimitPeriod {
         let end = match words.next()? {
             "changed" => PeriodEnd::Changed,
             "trimmed" => PeriodEnd::Trimmed,
+            "unread" => PeriodEnd::Unread,
             _ => return None,
         };
         Some(Self { id: BucketId { bucket, created }, retention, since, end })
@@ -81,6 +85,7 @@ impl fmt::Display for LimitPeriod {
         let end = match end {
             PeriodEnd::Changed => "changed",
             PeriodEnd::Trimmed => "trimmed",
+            PeriodEnd::Unread => "unread",
         };
         write!(f, "{} {} {} {retention} {end}", id.bucket, id.created.as_millis(), since.as_millis())
     }

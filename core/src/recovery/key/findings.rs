@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 
 use super::hints::Hints;
 use crate::base::time::WallTime;
-use crate::catalog::changes::{Entry, Fact, Subject};
+use crate::catalog::changes::Fact;
 use crate::object::{BlobId, ObjectPath, Version, VersionLabel};
 use crate::recovery::abandoned::AbandonedWrites;
 use crate::recovery::buckets::BucketPlan;
@@ -34,8 +34,6 @@ pub(in crate::recovery) struct KeyFindings {
     pub(super) vanished: BTreeSet<Vanished>,
     /// All its hints about displaced versions, including the doubtful ones.
     pub(super) hints: Hints,
-    /// The subjects of those hints about replacements that the catalog has itself.
-    pub(super) replacements_in_catalog: BTreeSet<Subject>,
     /// Ordered by the number of the removed version.
     gaps: Vec<Gap>,
     /// When the removed versions of each number were written. A catalog that was restored from a backup uses numbers again.
@@ -70,7 +68,6 @@ impl KeyFindings {
         let mut removed_by_catalog = BTreeSet::new();
         let mut vanished = BTreeSet::new();
         let mut hints = Hints::default();
-        let mut replacements_in_catalog = BTreeSet::new();
         for line in lines {
             if line.starts_with('{') {
                 let entry = line.parse().ok()?;
@@ -82,8 +79,6 @@ impl KeyFindings {
                 moves.push(Move::from_entry(entry)?);
             } else if let Some(entry) = line.strip_prefix("replaced ") {
                 hints.add(&entry.parse().ok()?);
-            } else if let Some(entry) = line.strip_prefix("own ") {
-                replacements_in_catalog.insert(entry.parse::<Entry>().ok()?.change.subject);
             } else if let Some(version) = line.strip_prefix("seen ") {
                 // The catalog that is being recovered knows of this removal itself, not only the log on the disks.
                 removed_by_catalog.insert(version.parse().ok()?);
@@ -124,7 +119,6 @@ impl KeyFindings {
             removals,
             vanished,
             hints,
-            replacements_in_catalog,
         })
     }
 

@@ -29,7 +29,7 @@ impl Run {
         DelayedLabel { blob, label }
     }
 
-    fn deliver(&self, delayed: DelayedLabel) {
+    pub(super) fn deliver(&self, delayed: DelayedLabel) {
         self.store.blobs.lock().unwrap().get_mut(&delayed.blob).unwrap().0.label = delayed.label;
     }
 

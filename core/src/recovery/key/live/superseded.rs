@@ -92,10 +92,13 @@ impl Planner<'_, '_> {
         if has_several_writes && findings.has_ascending_numbers() {
             let limits =
                 Limits { bucket: self.bucket, rules: self.rules, is_log_complete: self.survey.is_log_complete() };
+            // These come first, so that they take no room when the limit is applied.
+            if !limits.is_log_complete || self.bucket.former_limits.cancelled_until().is_some() {
+                self.drop_confirmed_replacements();
+            }
             self.drop_displaced(Displaced::find(findings, &self.candidates, hints, limits));
-            self.drop_replaced_that_catalog_has_left_out();
             if !limits.is_log_complete {
-                self.drop_by_confirmed_hints(limits);
+                self.drop_confirmed_surplus(limits);
                 self.drop_deleted_candidates();
                 self.make_room_for_versions_with_data();
             }
@@ -117,48 +120,36 @@ impl Planner<'_, '_> {
         self.drop_candidates(earlier_nulls);
     }
 
-    /// Follows the hints of an incomplete log. A hint may result from a write that was never acknowledged, and that only the unread
-    /// disks have. What such a write has replaced must stay. So a hint counts only if known writes have had the same effect.
-    fn drop_by_confirmed_hints(&mut self, limits: Limits<'_>) {
+    /// Follows the hints about replacements although the log is incomplete, or was so in an earlier recovery. Otherwise a replaced
+    /// version could return from a disk that has not deleted it, and the limit would then remove the oldest real version.
+    ///
+    /// A hint may result from a write that was never acknowledged, and that only unread disks have. What such a write has replaced
+    /// must stay, so each hint needs a confirmation.
+    fn drop_confirmed_replacements(&mut self) {
+        let mut hints = self.survey.undoubted_hints(self.findings, self.bucket.former_limits.given_up_until());
+        self.retain_confirmed(&mut hints.replacements);
+        for blob in self.certainly_replaced(&hints) {
+            self.drop_unless_kept(blob, CatalogLock::Outdated);
+        }
+        // The next recovery needs them, too.
+        self.plan.logged.extend(hints.replacements.into_iter().map(|hint| hint.change));
+        self.plan.deduplicate_logged();
+    }
+
+    /// Follows the hints of an incomplete log about the oldest version, where the known writes have had the same effect.
+    fn drop_confirmed_surplus(&mut self, limits: Limits<'_>) {
         let findings = self.findings;
         let mut hints = self.survey.undoubted_hints(findings, self.bucket.former_limits.cancelled_until());
         if hints.is_empty() {
             return;
         }
         self.retain_confirmed(&mut hints.replacements);
-        // The replaced versions may still be on the unread disks, so the next recovery needs these entries.
-        self.plan.logged.extend(hints.replacements.iter().map(|hint| hint.change.clone()));
-        self.plan.deduplicate_logged();
-
         let as_if_complete = Limits { is_log_complete: true, ..limits };
         let without_hints = Displaced::find(findings, &self.candidates, &Hints::default(), as_if_complete);
         let pushed_out = BTreeSet::from_iter(without_hints.beyond_limit);
         let hinted = Displaced::find(findings, &self.candidates, &hints, limits);
-        for blob in self.certainly_replaced(&hints) {
-            self.drop_unless_kept(blob, CatalogLock::Outdated);
-        }
         for blob in hinted.beyond_limit.into_iter().filter(|blob| pushed_out.contains(blob)) {
             self.drop_unless_kept(blob, CatalogLock::MayStillApply);
-        }
-    }
-
-    /// Keeps replaced versions from returning with a disk that an earlier recovery has not read.
-    ///
-    /// That recovery has cancelled all hints, to protect the versions that it kept. Its catalog has those versions. So if that
-    /// catalog is the one being recovered, its own hints still apply to the versions that it lacks.
-    ///
-    /// Only its own hints count, because the disks may also have those of writes that an accepted catalog has given up.
-    fn drop_replaced_that_catalog_has_left_out(&mut self) {
-        if !self.bucket.former_limits.is_cancellation_in_catalog() {
-            return;
-        }
-        let mut hints = self.survey.undoubted_hints(self.findings, None);
-        hints.replacements.retain(|hint| self.findings.replacements_in_catalog.contains(&hint.change.subject));
-        self.retain_confirmed(&mut hints.replacements);
-        for blob in self.certainly_replaced(&hints) {
-            if self.candidates[&blob].held.is_none() {
-                self.drop_unless_kept(blob, CatalogLock::Outdated);
-            }
         }
     }
 
@@ -185,6 +176,8 @@ impl Planner<'_, '_> {
         for order in unreadable.filter_map(|finding| finding.write_order()) {
             known.remove(&order);
         }
+        let maybe_left_out = self.writes_that_earlier_recovery_may_have_left_out();
+        known.retain(|order| !maybe_left_out.contains(order));
         let nulls = self.candidates.values().filter(|finding| finding.is_readable() && is_null(finding, self.rules));
         let latest_null = nulls.filter_map(|finding| finding.write_order()).max();
         let last_with_id = self.last_write_with_id();
@@ -196,12 +189,22 @@ impl Planner<'_, '_> {
             let is_replaced_null =
                 Some(by) < latest_null && self.bucket.had_no_object_lock_at(by.written, last_with_id);
             let is_in_gap = self.findings.has_gap_at(VersionLabel { version: by.version, written: by.written });
-            let is_confirmed = known.contains(&by) || is_replaced_null || is_in_gap;
+            let is_confirmed = known.contains(&by) || is_replaced_null || (is_in_gap && !maybe_left_out.contains(&by));
             if is_confirmed {
                 known.insert(replaced);
             }
             is_confirmed
         });
+    }
+
+    /// The writes from before an incomplete recovery that were found, and are neither candidates nor logged as removed. If that
+    /// recovery lacked their labels, its catalog never had them, and its gaps do not show that they took effect.
+    fn writes_that_earlier_recovery_may_have_left_out(&self) -> BTreeSet<WriteOrder> {
+        let cancelled_until = self.bucket.former_limits.cancelled_until();
+        let dropped =
+            self.findings.by_blob().filter(|(blob, finding)| !finding.is_gone && !self.candidates.contains_key(blob));
+        let orders = dropped.filter_map(|(_, finding)| finding.write_order());
+        orders.filter(|order| Some(order.written) <= cancelled_until).collect()
     }
 
     /// When an object of this key was last written while the versioning was enabled.

@@ -5,14 +5,17 @@ use super::*;
 use crate::catalog::interface::{BlobRequest, RecoveryRequest};
 use crate::catalog::version_listing::WhichVersion;
 
-/// What happens to the log after an incomplete recovery, before the missing disk returns.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// What can happen after an incomplete recovery, before the missing disk returns.
+#[derive(Debug, Clone, Copy)]
 enum Meanwhile {
-    /// A catalog that may lack objects makes no checkpoint.
-    Nothing,
-    /// `lode server` declares the catalog whole if the redundancy covers the missing disk. A checkpoint then replaces the batches.
+    /// `lode server` declares the catalog whole if the redundancy covers the missing disk. Only then does it make a checkpoint.
     Checkpoint,
+    AnotherIncompleteRecovery,
+    CatalogIsLost,
 }
+
+const ALL_MEANWHILE: [Meanwhile; 3] =
+    [Meanwhile::Checkpoint, Meanwhile::AnotherIncompleteRecovery, Meanwhile::CatalogIsLost];
 
 impl Run {
     /// The catalog is lost, and one disk is missing. Another has missed the deletions of the second list of steps.
@@ -33,16 +36,27 @@ impl Run {
         versions
     }
 
-    /// A disk leaves between the two lists of steps, and is still missing when the catalog is lost. When it returns, the new catalog
-    /// is recovered again. Versions below all real ones may return, but none may come between them.
-    fn check_return_after_incomplete_recovery(&mut self, before: &[Step], while_away: &[Step], meanwhile: Meanwhile) {
+    /// A disk leaves between the two lists of steps, and is still missing when the catalog is lost. When it returns, there is another
+    /// recovery. Versions below all real ones may return, but none may come between them.
+    fn check_return_after_incomplete_recovery(
+        &mut self,
+        before: &[Step],
+        while_away: &[Step],
+        meanwhile: &[Meanwhile],
+    ) {
         let on_old_disk = self.take_with_absent_disk(before, while_away);
         let expected = self.visible_versions();
         self.take(Step::RecoverWithoutSomeDisks);
-        if meanwhile == Meanwhile::Checkpoint {
-            self.store.answer(Request::Recovery(RecoveryRequest::HoldParts { hold: false }));
-            self.store.make_checkpoint();
-            self.store.collect();
+        for event in meanwhile {
+            match event {
+                Meanwhile::Checkpoint => {
+                    self.store.answer(Request::Recovery(RecoveryRequest::HoldParts { hold: false }));
+                    self.store.make_checkpoint();
+                    self.store.collect();
+                }
+                Meanwhile::AnotherIncompleteRecovery => self.take(Step::RecoverWithoutSomeDisks),
+                Meanwhile::CatalogIsLost => self.store.lose_catalog(),
+            }
         }
         self.return_disk(&on_old_disk);
         self.store.recover();
@@ -495,7 +509,7 @@ fn a_held_version_null_stays_if_the_missing_disks_have_the_end_of_the_suspension
 
 #[test]
 fn a_replaced_version_does_not_push_out_another_when_its_disk_returns_after_an_incomplete_recovery() {
-    for meanwhile in [Meanwhile::Nothing, Meanwhile::Checkpoint] {
+    for meanwhile in ALL_MEANWHILE.chunks(1).chain([&[][..], &ALL_MEANWHILE]) {
         Run::new().check_return_after_incomplete_recovery(&WRITE_NULL_IN_THE_MIDDLE, &REPLACE_NULL, meanwhile);
     }
 }
@@ -539,6 +553,67 @@ fn a_version_that_an_accepted_catalog_has_kept_returns_with_its_disk_after_an_in
     run.store.recover();
 
     assert!(run.visible_versions().contains(&null.version));
+}
+
+#[test]
+fn accepting_a_backup_cancels_the_hints_that_an_incomplete_recovery_has_followed() {
+    let mut run = Run::new();
+    run.take_all(&WRITE_NULL_IN_THE_MIDDLE);
+    let null = run.store.versions_of(path()).swap_remove(1);
+    let accepted = run.backup();
+    run.take_all(&[Step::Put, Step::Remove(0), Step::RecoverWithoutSomeDisks]);
+    run.return_disk(&[null.blob]);
+    run.accept(accepted);
+    run.store.lose_catalog();
+    run.store.recover();
+
+    assert!(run.visible_versions().contains(&null.version));
+}
+
+#[test]
+fn a_version_null_whose_hold_was_unread_also_stays_in_the_next_recovery() {
+    let mut run = Run::new();
+    run.take_all(&LOCK_BUCKET_WITH_NULL);
+    let batch_with_hold = run.store.next_blob_with_proof();
+    run.take_all(&[Step::Hold(1, true), Step::Put, Step::Put, Step::SetLimit(Retention::Old(5))]);
+    run.hide([batch_with_hold]);
+    run.take(Step::RecoverWithoutSomeDisks);
+    run.store.recover();
+
+    assert!(run.visible_versions().contains(&Version::FIRST));
+}
+
+#[test]
+fn a_later_gap_does_not_confirm_a_write_that_an_incomplete_recovery_has_left_out() {
+    let mut run = Run::new();
+    run.take_all(&WRITE_NULL_IN_THE_MIDDLE);
+    let null = run.store.versions_of(path()).swap_remove(1);
+    let on_missing_disk = run.put_without_label();
+    run.take_all(&[ENABLE, Step::Put]);
+    run.return_disk(&[null.blob]);
+    run.take(Step::RecoverWithoutSomeDisks);
+    run.store.answer(Request::Recovery(RecoveryRequest::HoldParts { hold: false }));
+    run.take(Step::Remove(0));
+    run.deliver(on_missing_disk);
+    run.store.recover();
+
+    assert!(run.visible_versions().contains(&null.version));
+}
+
+#[test]
+fn a_replaced_version_takes_no_room_from_the_writes_after_an_incomplete_recovery() {
+    let mut run = Run::new();
+    let held_and_two_more = [Step::Put, Step::Hold(0, true), Step::Put, Step::Put];
+    let before = [&[ENABLE, Step::EnableLock, Step::SetLimit(Retention::Old(1))], &held_and_two_more[..]].concat();
+    let on_old_disk =
+        run.take_with_absent_disk(&before, &[Step::Put, Step::SetLimit(Retention::Old(3)), Step::Hold(2, false)]);
+    run.take_all(&[Step::RecoverWithoutSomeDisks, Step::Put]);
+    let expected = run.visible_versions();
+    run.return_disk(&on_old_disk);
+    run.store.lose_catalog();
+    run.store.recover();
+
+    assert_eq!(run.visible_versions(), expected);
 }
 
 fn any_write_or_removal() -> impl Strategy<Value = Step> {
@@ -586,10 +661,10 @@ proptest! {
         limit in 1..4_u32,
         before in any_steps_with_suspensions(),
         while_away in any_steps_with_suspensions(),
-        meanwhile in prop::sample::select(vec![Meanwhile::Nothing, Meanwhile::Checkpoint]),
+        meanwhile in prop::sample::subsequence(ALL_MEANWHILE.to_vec(), 0..=3),
     ) {
         let rules = [ENABLE, Step::SetLimit(Retention::Old(limit))];
-        Run::new().check_return_after_incomplete_recovery(&[&rules, &before[..]].concat(), &while_away, meanwhile);
+        Run::new().check_return_after_incomplete_recovery(&[&rules, &before[..]].concat(), &while_away, &meanwhile);
     }
 
     #[test]
