@@ -62,6 +62,8 @@ pub(super) struct KeyPlan {
     pub(super) corrected_marks: BTreeMap<Version, Versioning>,
     /// The resulting versions that may be parts of uploads, or refer to parts, with the holders that were found.
     pub(super) upload_related: Vec<HeldBlob>,
+    /// Whether the recovery has not followed a hint about a replacement. Later recoveries must then ignore that hint, too.
+    pub(super) rejects_hint: bool,
     /// How many live versions the key has after the recovery.
     pub(super) version_count: usize,
     pub(super) history: HistoryPlan,
@@ -146,6 +148,7 @@ impl KeyPlan {
             markers: BTreeMap::new(),
             corrected_marks: BTreeMap::new(),
             upload_related: Vec::new(),
+            rejects_hint: false,
             version_count: 0,
             history: HistoryPlan::default(),
         }

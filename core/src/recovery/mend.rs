@@ -39,6 +39,14 @@ const CONCURRENT_WRITES: usize = 16;
 
 type Buckets = BTreeMap<Bucket, BucketPlan>;
 
+/// What the second pass has found out.
+struct Restored {
+    /// The runs whose blobs belong to the catalog now.
+    runs: BTreeSet<Incarnation>,
+    /// The buckets in which the plan of a key [rejects a hint](KeyPlan::rejects_hint).
+    with_rejected_hints: BTreeSet<Bucket>,
+}
+
 impl Survey<'_> {
     /// Reports what [`mend`](Self::mend) would do.
     ///
@@ -87,7 +95,7 @@ impl Survey<'_> {
         self.restore_access().await?;
         self.adopt_settings(&buckets).await?;
 
-        let runs = self.second_pass(&buckets_as_planned, choices).await?;
+        let restored = self.second_pass(&buckets_as_planned, choices).await?;
         self.resolve_doubtful_parts(Mode::Apply).await?;
         // This must follow the parts. After an interruption, the next attempt would take a missing part for one that was removed.
         io.adopt_section("sharing", Revision::AsLogged).await?;
@@ -96,7 +104,7 @@ impl Survey<'_> {
         self.adopt_void_blobs().await?;
         self.forget_run_leases().await?;
         self.skip_forgotten_numbers(&buckets).await?;
-        self.finish(&buckets, runs, id).await
+        self.finish(&buckets, restored, id).await
     }
 
     /// Keeps the catalog as it is, and gives it this id, which no catalog has had. What it lacks is given up: the blobs are
@@ -201,11 +209,12 @@ impl Survey<'_> {
         Ok(())
     }
 
-    /// Restores and updates the versions of all keys. Returns the runs whose blobs belong to the catalog now.
-    async fn second_pass(&self, buckets: &Buckets, choices: Choices) -> Result<BTreeSet<Incarnation>, RecoveryError> {
+    /// Restores and updates the versions of all keys.
+    async fn second_pass(&self, buckets: &Buckets, choices: Choices) -> Result<Restored, RecoveryError> {
         let io = self.io;
         let mut keys = io.groups("key");
         let mut runs = self.options.runs.clone();
+        let mut with_rejected_hints = BTreeSet::new();
         while let plans @ [_, ..] = &*self.next_plans(&mut keys, buckets, choices, Pass::Writing)? {
             let restored: Vec<_> = plans.iter().flat_map(|plan| &plan.restored).map(|one| one.held.clone()).collect();
             let kept = plans.iter().flat_map(|plan| plan.history.kept());
@@ -216,10 +225,12 @@ impl Survey<'_> {
             }
             for_each_concurrently(plans, |plan| io.update_versions(plan)).await?;
             io.adopt(logged_changes(plans), Revision::AsLogged).await?;
+            with_rejected_hints
+                .extend(plans.iter().filter(|plan| plan.rejects_hint).map(|plan| plan.path.bucket.clone()));
             io.write_missing_labels(plans).await;
             plans.iter().for_each(|plan| self.report_key(plan));
         }
-        Ok(runs)
+        Ok(Restored { runs, with_rejected_hints })
     }
 
     /// The plans for the next keys, which have about a page of blobs. Empty after the last key.
@@ -363,7 +374,7 @@ impl Survey<'_> {
     }
 
     /// Records what was read, and ends the staleness of the catalog with the last request.
-    async fn finish(&self, buckets: &Buckets, runs: BTreeSet<Incarnation>, id: CatalogId) -> Result<(), RecoveryError> {
+    async fn finish(&self, buckets: &Buckets, restored: Restored, id: CatalogId) -> Result<(), RecoveryError> {
         let io = self.io;
         io.ask_for_checkpoint().await?;
         // Objects on the data servers that were not read may need parts that nothing in this catalog refers to.
@@ -375,15 +386,18 @@ impl Survey<'_> {
         // Unknown blobs of registered runs get deleted. Blobs that a lost catalog has not read must never be.
         let may_lack_objects = self.is_lost && self.options.lacks_servers;
         if !may_lack_objects {
-            for uploader in runs {
+            for uploader in restored.runs {
                 io.write(Request::Server(ServerRequest::Register { uploader })).await?;
             }
         }
         // What was not read may tell of higher limits. Cancelling them also cancels the hints, which the next attempt needs if this
         // one is interrupted. So it comes as late as possible.
         if !self.is_log_complete() {
-            let cancellations =
-                buckets.values().flat_map(|plan| self.cancel_limits(plan, plan.wanted.as_ref(), PeriodEnd::Unread));
+            let cancellations = buckets.iter().flat_map(|(name, plan)| {
+                let end =
+                    if restored.with_rejected_hints.contains(name) { PeriodEnd::Changed } else { PeriodEnd::Unread };
+                self.cancel_limits(plan, plan.wanted.as_ref(), end)
+            });
             io.adopt(cancellations.collect(), Revision::AsLogged).await?;
         }
         io.write(Request::Recovery(RecoveryRequest::Renew { id })).await?;

@@ -42,7 +42,7 @@ pub enum PeriodEnd {
     /// The limit still applied at the end. Only development builds of 0.2.0 have stored such periods.
     Trimmed,
     /// A recovery could not read the whole log. The period is unlimited, and cancels the earlier ones. Unlike other cancellations,
-    /// it does not mean that writes may have been given up.
+    /// it leaves the bucket's entries about replaced versions in force, because that recovery has followed them.
     Unread,
 }
 

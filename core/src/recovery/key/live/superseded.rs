@@ -82,12 +82,15 @@ impl Planner<'_, '_> {
         if !self.survey.is_log_complete() {
             self.drop_earlier_nulls_without_data();
         }
+        // This holds until the hints turn out to be usable.
+        self.plan.rejects_hint = !findings.hints.replacements.is_empty();
         if self.bucket.certainty != Certainty::Logged {
             return;
         }
         // Their copies may not be removed yet, or an undo window keeps them and the log has not told of that.
         self.drop_candidates(replaced_nulls(&self.candidates, &findings.moves, self.rules));
-        let has_several_writes = findings.blobs.len() + findings.removals.len() > 1 || !findings.moves.is_empty();
+        let has_several_writes =
+            findings.blobs.len() + findings.removals.len() > 1 || !findings.moves.is_empty() || findings.has_hints();
         // A restored catalog that has taken writes did not know all versions, so counting them proves nothing.
         if has_several_writes && findings.has_ascending_numbers() {
             let limits =
@@ -131,9 +134,25 @@ impl Planner<'_, '_> {
         for blob in self.certainly_replaced(&hints) {
             self.drop_unless_kept(blob, CatalogLock::Outdated);
         }
+        self.plan.rejects_hint = self.has_rejected_hint(&hints.replacements);
         // The next recovery needs them, too.
         self.plan.logged.extend(hints.replacements.into_iter().map(|hint| hint.change));
         self.plan.deduplicate_logged();
+    }
+
+    /// Whether a replacement that is not cancelled yet lacks its confirmation, or names a version that stays.
+    fn has_rejected_hint(&self, confirmed: &[Replacement]) -> bool {
+        let confirmed: BTreeSet<WriteOrder> = confirmed.iter().map(|hint| hint.by).collect();
+        let remaining: BTreeSet<WriteOrder> =
+            self.candidates.values().filter_map(|finding| finding.write_order()).collect();
+        let given_up_until = self.bucket.former_limits.given_up_until();
+        let mut in_force =
+            self.findings.hints.replacements.iter().filter(|hint| given_up_until < Some(hint.by.written));
+        in_force.any(|hint| {
+            // A write below all versions leaves no trace, so it often cannot be confirmed. But it can no longer be live either.
+            let may_be_live = remaining.first().is_none_or(|oldest| *oldest < hint.by);
+            remaining.contains(&hint.replaced) || (may_be_live && !confirmed.contains(&hint.by))
+        })
     }
 
     /// Follows the hints of an incomplete log about the oldest version, where the known writes have had the same effect.

@@ -616,6 +616,26 @@ fn a_replaced_version_takes_no_room_from_the_writes_after_an_incomplete_recovery
     assert_eq!(run.visible_versions(), expected);
 }
 
+#[test]
+fn a_version_that_an_incomplete_recovery_has_kept_against_a_hint_stays_in_later_ones() {
+    let mut run = Run::new();
+    run.take_all(&WRITE_NULL_IN_THE_MIDDLE);
+    let null = run.store.versions_of(path()).swap_remove(1);
+    let unacknowledged = run.put_without_label().blob;
+    run.take_all(&[ENABLE, Step::Put]);
+    run.return_disk(&[null.blob]);
+    run.hide([unacknowledged]);
+    let with_hint = run.stored_blobs();
+    run.take(Step::RecoverWithoutSomeDisks);
+    run.store.answer(Request::Recovery(RecoveryRequest::HoldParts { hold: false }));
+    run.take(Step::Remove(0));
+    run.return_disk(&with_hint);
+    for recovery in ["second", "third"] {
+        run.take(Step::RecoverWithoutSomeDisks);
+        assert!(run.visible_versions().contains(&null.version), "after the {recovery} recovery");
+    }
+}
+
 fn any_write_or_removal() -> impl Strategy<Value = Step> {
     prop_oneof![3 => Just(Step::Put), 1 => Just(Step::Delete), 2 => (0..4_usize).prop_map(Step::Remove)]
 }
