@@ -112,7 +112,7 @@ impl Run {
         self.restore(backup);
         self.recover_without_some_disks();
         self.take(Step::Trim);
-        // Otherwise, whoever removes the unreadable one by its ID would hit the other.
+        // With two versions `null`, a client that deletes the older one by its ID would delete the newer one instead.
         assert!(self.null_versions().len() <= 1, "the versions {:?} are all `null`", self.null_versions());
         self.visible_versions()
     }
