@@ -182,6 +182,24 @@ class Sessions(Browsing):
             expect(page.get_by_label("Secret key")).to_be_visible()
         self.assertEqual(self.context.cookies(), [])
 
+    def test_the_overview_asks_for_nothing_while_a_logout_is_under_way(self):
+        self.server = shared_server()
+        self.page.clock.install()
+        self.log_in("#/")
+        self.sees("Traffic")
+        held, without_session = [], []
+        self.page.route("**/session", lambda route: held.append(route) if route.request.method == "DELETE" else route.fallback())
+        with self.page.expect_request(lambda request: request.method == "DELETE"):
+            self.button("Log out").click()
+        self.page.on("request", lambda request: "x-lode-session" in request.headers or without_session.append(request.url))
+
+        self.page.clock.run_for(5000)
+        # The browser reports requests in order, so none can follow this one unnoticed.
+        self.page.evaluate("fetch('readyz').then(answer => answer.status)")
+        self.assertEqual(without_session, [f"{self.url}readyz"])
+        held[0].continue_()
+        expect(self.page.get_by_label("Secret key")).to_be_visible()
+
     def test_a_session_survives_a_restart_and_ends_with_its_key(self):
         self.server = self.own(Server("server", "data")).ready()
         self.log_in(key=self.server.add_key("operator"))

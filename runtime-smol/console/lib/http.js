@@ -57,6 +57,9 @@ const STORED = `lode-session ${new URL(".", location.href).pathname}`;
  */
 export const sessionEvents = new EventTarget();
 
+/** Set by a logout. The page is then about to be loaded again. */
+let hasLoggedOut = false;
+
 /** Half of the session. The other half is a cookie that no script can read, and neither tells the secret. */
 export function storedSession() {
   return localStorage.getItem(STORED);
@@ -87,11 +90,13 @@ export class Failure extends Error {
  * @param {string} method
  * @param {string} address
  * @param {Options} [options]
- * @returns {Promise<XMLHttpRequest>} Whatever its status is, except 401.
+ * @returns {Promise<XMLHttpRequest>} Whatever its status is, except 401. After a logout, it never settles.
  */
 export function send(method, address, { headers = {}, body, signal, type = "", onProgress, patienceMs = 70_000 } = {}) {
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
+    // The server would refuse it, and the page would show that failure until it is replaced.
+    if (hasLoggedOut) return;
     const request = new XMLHttpRequest();
     const session = storedSession();
     let timer = 0;
@@ -184,10 +189,14 @@ export async function logIn(proof) {
   localStorage.setItem(STORED, session);
 }
 
+/** Ends the session. The caller must load the page again afterwards, because no further request is sent. */
 export async function logOut() {
+  if (hasLoggedOut) return;
   localStorage.removeItem(STORED);
+  const answer = call("DELETE", "session");
+  hasLoggedOut = true;
   // The cookie alone opens nothing, so it does no harm if the server cannot be told.
-  await call("DELETE", "session").catch(() => {});
+  await answer.catch(() => {});
 }
 
 /** Whether the session may do everything. @param {Session} session */
