@@ -31,7 +31,7 @@ use super::finding::Finding;
 use super::history::{FoundVersion, HistoryPlan, KeyTimeline};
 use super::{Choices, Survey, placeholder};
 use crate::base::time::WallTime;
-use crate::catalog::changes::Change;
+use crate::catalog::changes::{Change, Subject};
 use crate::catalog::rebuild::{FoundBlobs, Guesses, KeyRebuild};
 use crate::catalog::{Found, HeldBlob, VersionRecord, Versioning};
 use crate::object::{BlobId, ObjectPath, Properties, Retention, Version, VersionLabel};
@@ -50,6 +50,8 @@ pub(super) struct KeyPlan {
     pub(super) logged: Vec<Change>,
     /// Only an accepted catalog needs these.
     pub(super) accepted_skips: AcceptedSkips,
+    /// The hints about replacements that an accepted catalog leaves in force.
+    pub(super) accepted_replacements: Vec<Subject>,
     /// The versions whose data cannot be read.
     pub(super) without_copy: Vec<Version>,
     /// The blobs on data servers that become no version.
@@ -62,8 +64,6 @@ pub(super) struct KeyPlan {
     pub(super) corrected_marks: BTreeMap<Version, Versioning>,
     /// The resulting versions that may be parts of uploads, or refer to parts, with the holders that were found.
     pub(super) upload_related: Vec<HeldBlob>,
-    /// Whether the recovery has not followed a hint about a replacement. Later recoveries must then ignore that hint, too.
-    pub(super) rejects_hint: bool,
     /// How many live versions the key has after the recovery.
     pub(super) version_count: usize,
     pub(super) history: HistoryPlan,
@@ -142,13 +142,13 @@ impl KeyPlan {
             reserved_number: None,
             logged: Vec::new(),
             accepted_skips: AcceptedSkips::default(),
+            accepted_replacements: Vec::new(),
             without_copy: Vec::new(),
             left_out: Vec::new(),
             unlabelled: Vec::new(),
             markers: BTreeMap::new(),
             corrected_marks: BTreeMap::new(),
             upload_related: Vec::new(),
-            rejects_hint: false,
             version_count: 0,
             history: HistoryPlan::default(),
         }
@@ -175,6 +175,7 @@ impl Survey<'_> {
     pub(super) fn plan_key(&self, findings: &KeyFindings, bucket: &BucketPlan, choices: Choices) -> KeyPlan {
         let (mut plan, live) = self.plan_live_versions(findings, bucket, choices);
         plan.accepted_skips = self.accepted_skips(findings, &plan);
+        plan.accepted_replacements = self.accepted_replacements(findings, bucket);
         let has_history = !bucket.windows.is_empty() || !findings.moves.is_empty();
         if has_history {
             let timeline = self.timeline(findings, live);

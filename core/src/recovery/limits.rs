@@ -119,15 +119,16 @@ impl FormerLimits {
         self.periods.iter().filter(|(period, _)| may_give_up_writes(period)).map(|(_, until)| *until).max()
     }
 
-    fn last_end(&self) -> Option<WallTime> {
-        self.periods.values().max().copied()
+    /// Up to when a [cancellation](Self::cancellation) that is made `now` reaches.
+    pub(super) fn end_of_cancellation(&self, now: WallTime) -> WallTime {
+        self.periods.values().copied().fold(now, WallTime::max)
     }
 
     /// Returns what a catalog must adopt to cancel these periods, and the part up to `now` of the one that the bucket is in.
     pub(super) fn cancellation(&self, record: &BucketRecord, now: WallTime, end: PeriodEnd) -> Vec<Change> {
         let mut cancelled = Self::default();
         if !record.bucket.is_hidden() {
-            let until = self.last_end().map_or(now, |last| last.max(now));
+            let until = self.end_of_cancellation(now);
             let id = BucketId::from_record(record);
             cancelled.add(LimitPeriod { id, retention: Retention::Unlimited, since: WallTime::EPOCH, end }, until);
         }

@@ -276,7 +276,13 @@ impl Log {
                 io.put_version_entry(SourcedEntry { entry, source }, None)?;
             }
             Subject::Replaced { path, version, by, .. } => {
-                io.put_line(&format!("key {path}\0replaced {version} {by}"), &format!("replaced {}", logged.entry))?;
+                let name = format!("key {path}\0replaced {version} {by} {revision:020} {}", source as u8);
+                let kind = if source == EntrySource::DataServers { "replaced" } else { "replaced-in-catalog" };
+                io.put_line(&name, &format!("{kind} {}", logged.entry))?;
+            }
+            Subject::Rejected { path, version, by } => {
+                let name = format!("key {path}\0rejected {version} {by} {revision:020}");
+                io.put_line(&name, &format!("rejected {}", logged.entry))?;
             }
             Subject::Upload(_) => io.put_entry("upload", &logged)?,
             Subject::Sharing { .. } => io.put_entry("sharing", &logged)?,

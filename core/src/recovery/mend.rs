@@ -24,7 +24,6 @@ use super::parts::Mode;
 use super::sort_file::{Groups, corrupt_sort_file};
 use super::{Choices, Event, PAGE, Pass, RecoveryError, Survey};
 use crate::base::id::Incarnation;
-use crate::base::time::WallTime;
 use crate::catalog::changes::{self, BucketField, Change, Fact, PeriodEnd, Subject};
 use crate::catalog::history::{BucketId, Recovered};
 use crate::catalog::interface::{Answer, RecoveryRequest, Request, RunAnswer, ServerRequest};
@@ -38,14 +37,6 @@ use crate::object::{Bucket, Retention, is_log};
 const CONCURRENT_WRITES: usize = 16;
 
 type Buckets = BTreeMap<Bucket, BucketPlan>;
-
-/// What the second pass has found out.
-struct Restored {
-    /// The runs whose blobs belong to the catalog now.
-    runs: BTreeSet<Incarnation>,
-    /// The buckets in which the plan of a key [rejects a hint](KeyPlan::rejects_hint).
-    with_rejected_hints: BTreeSet<Bucket>,
-}
 
 impl Survey<'_> {
     /// Reports what [`mend`](Self::mend) would do.
@@ -95,7 +86,7 @@ impl Survey<'_> {
         self.restore_access().await?;
         self.adopt_settings(&buckets).await?;
 
-        let restored = self.second_pass(&buckets_as_planned, choices).await?;
+        let runs = self.second_pass(&buckets_as_planned, choices).await?;
         self.resolve_doubtful_parts(Mode::Apply).await?;
         // This must follow the parts. After an interruption, the next attempt would take a missing part for one that was removed.
         io.adopt_section("sharing", Revision::AsLogged).await?;
@@ -104,7 +95,7 @@ impl Survey<'_> {
         self.adopt_void_blobs().await?;
         self.forget_run_leases().await?;
         self.skip_forgotten_numbers(&buckets).await?;
-        self.finish(&buckets, restored, id).await
+        self.finish(&buckets, runs, id).await
     }
 
     /// Keeps the catalog as it is, and gives it this id, which no catalog has had. What it lacks is given up: the blobs are
@@ -128,7 +119,10 @@ impl Survey<'_> {
         while let plans @ [_, ..] = &*self.next_plans(&mut keys, &buckets, choices, Pass::Writing)? {
             let mut logged = logged_changes(plans);
             // The logged removals are given up like everything else that the catalog lacks.
-            logged.retain(|change| !matches!(change.subject, Subject::Removal { .. } | Subject::Replaced { .. }));
+            logged.retain(|change| {
+                !matches!(change.subject, Subject::Removal { .. } | Subject::Replaced { .. } | Subject::Rejected { .. })
+            });
+            logged.extend(plans.iter().flat_map(|plan| self.renew_accepted_replacements(plan, &buckets)));
             logged.extend(plans.iter().flat_map(|plan| plan.accepted_skips.changes.iter().cloned()));
             io.adopt(logged, Revision::AboveLog).await?;
             if plans.iter().any(|plan| plan.accepted_skips.reserved_number.is_some()) {
@@ -154,8 +148,15 @@ impl Survey<'_> {
 
     /// What the catalog must adopt so that later recoveries apply no [former limit](super::limits) to the writes up to now.
     fn cancel_limits(&self, plan: &BucketPlan, settings: Option<&BucketSettings>, end: PeriodEnd) -> Vec<Change> {
-        let now = self.last_write_time().max(self.now.unwrap_or(WallTime::EPOCH));
+        let now = self.latest_time();
         settings.map(|settings| plan.former_limits.cancellation(&settings.record, now, end)).unwrap_or_default()
+    }
+
+    /// Gives an accepted catalog's own hints the revision of its cancellation, so that they stay in force.
+    fn renew_accepted_replacements(&self, plan: &KeyPlan, buckets: &Buckets) -> Vec<Change> {
+        let Some(bucket) = buckets.get(&plan.path.bucket) else { return Vec::new() };
+        let revision = bucket.former_limits.end_of_cancellation(self.latest_time()).as_millis();
+        plan.accepted_replacements.iter().map(|subject| Change { subject: subject.clone(), revision }).collect()
     }
 
     async fn read_and_plan_buckets(&self, choices: Choices) -> Result<Buckets, RecoveryError> {
@@ -209,12 +210,11 @@ impl Survey<'_> {
         Ok(())
     }
 
-    /// Restores and updates the versions of all keys.
-    async fn second_pass(&self, buckets: &Buckets, choices: Choices) -> Result<Restored, RecoveryError> {
+    /// Restores and updates the versions of all keys. Returns the runs whose blobs belong to the catalog now.
+    async fn second_pass(&self, buckets: &Buckets, choices: Choices) -> Result<BTreeSet<Incarnation>, RecoveryError> {
         let io = self.io;
         let mut keys = io.groups("key");
         let mut runs = self.options.runs.clone();
-        let mut with_rejected_hints = BTreeSet::new();
         while let plans @ [_, ..] = &*self.next_plans(&mut keys, buckets, choices, Pass::Writing)? {
             let restored: Vec<_> = plans.iter().flat_map(|plan| &plan.restored).map(|one| one.held.clone()).collect();
             let kept = plans.iter().flat_map(|plan| plan.history.kept());
@@ -225,12 +225,10 @@ impl Survey<'_> {
             }
             for_each_concurrently(plans, |plan| io.update_versions(plan)).await?;
             io.adopt(logged_changes(plans), Revision::AsLogged).await?;
-            with_rejected_hints
-                .extend(plans.iter().filter(|plan| plan.rejects_hint).map(|plan| plan.path.bucket.clone()));
             io.write_missing_labels(plans).await;
             plans.iter().for_each(|plan| self.report_key(plan));
         }
-        Ok(Restored { runs, with_rejected_hints })
+        Ok(runs)
     }
 
     /// The plans for the next keys, which have about a page of blobs. Empty after the last key.
@@ -374,7 +372,7 @@ impl Survey<'_> {
     }
 
     /// Records what was read, and ends the staleness of the catalog with the last request.
-    async fn finish(&self, buckets: &Buckets, restored: Restored, id: CatalogId) -> Result<(), RecoveryError> {
+    async fn finish(&self, buckets: &Buckets, runs: BTreeSet<Incarnation>, id: CatalogId) -> Result<(), RecoveryError> {
         let io = self.io;
         io.ask_for_checkpoint().await?;
         // Objects on the data servers that were not read may need parts that nothing in this catalog refers to.
@@ -386,18 +384,15 @@ impl Survey<'_> {
         // Unknown blobs of registered runs get deleted. Blobs that a lost catalog has not read must never be.
         let may_lack_objects = self.is_lost && self.options.lacks_servers;
         if !may_lack_objects {
-            for uploader in restored.runs {
+            for uploader in runs {
                 io.write(Request::Server(ServerRequest::Register { uploader })).await?;
             }
         }
         // What was not read may tell of higher limits. Cancelling them also cancels the hints, which the next attempt needs if this
         // one is interrupted. So it comes as late as possible.
         if !self.is_log_complete() {
-            let cancellations = buckets.iter().flat_map(|(name, plan)| {
-                let end =
-                    if restored.with_rejected_hints.contains(name) { PeriodEnd::Changed } else { PeriodEnd::Unread };
-                self.cancel_limits(plan, plan.wanted.as_ref(), end)
-            });
+            let cancellations =
+                buckets.values().flat_map(|plan| self.cancel_limits(plan, plan.wanted.as_ref(), PeriodEnd::Unread));
             io.adopt(cancellations.collect(), Revision::AsLogged).await?;
         }
         io.write(Request::Recovery(RecoveryRequest::Renew { id })).await?;

@@ -105,6 +105,11 @@ impl Survey<'_> {
         self.last_write_by_run.values().max().copied().unwrap_or(WallTime::EPOCH)
     }
 
+    /// The present time, unless the last write is later or there is no clock.
+    pub(super) fn latest_time(&self) -> WallTime {
+        self.last_write_time().max(self.now.unwrap_or(WallTime::EPOCH))
+    }
+
     /// Whether there is a log, and nothing suggests that a part of it was not read.
     pub(super) const fn is_log_complete(&self) -> bool {
         self.log.has_batches && !self.log.lacks_batches && !self.options.lacks_servers

@@ -206,6 +206,8 @@ impl World<'_> {
                 Subject::Upload(_) | Subject::Sharing { .. } | Subject::Void(_) | Subject::All => false,
                 // A recovery marks periods, too. One that a client ends comes with a field of its bucket.
                 Subject::Limit(_) => false,
+                // Only a recovery marks these.
+                Subject::Rejected { .. } => false,
                 other => unreachable!("nobody has marked {other}"),
             }
     }

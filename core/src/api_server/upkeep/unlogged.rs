@@ -80,6 +80,7 @@ impl Unlogged {
                 | Subject::Key(_)
                 | Subject::VersionField { .. }
                 | Subject::Limit(_)
+                | Subject::Rejected { .. }
                 | Subject::Void(_)
                 | Subject::Identity(_)
                 | Subject::DeletedBucket(_) => continue,

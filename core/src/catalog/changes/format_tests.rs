@@ -47,6 +47,7 @@ fn entries_keep_their_bytes() {
         r#"{"revision":9,"subject":"limit photos 4 5 10 trimmed"}"#.into(),
         r#"{"revision":9,"subject":"limit photos 4 0 unlimited unread"}"#.into(),
         r#"{"revision":9,"subject":"replaced photos 1 5 3 9 2 7 a b"}"#.into(),
+        r#"{"revision":9,"subject":"rejected photos 1 5 3 9 a b"}"#.into(),
         r#"{"revision":7,"sealed":"abc","subject":"identity group staff"}"#.into(),
         r#"{"revision":7,"sealed":null,"subject":"identity group staff"}"#.into(),
         r#"{"after":0,"revision":8,"subject":"removal 0000000000000000-0000000000000007 photos 3 a"}"#.into(),

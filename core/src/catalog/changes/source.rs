@@ -155,9 +155,12 @@ async fn read_dated_entry(
 /// Returns `Fact::Gone` if the catalog does not have the subject, or if the subject's text already says everything.
 async fn read_fact(subject: &Subject, page: &ChangePage, source: &impl Source) -> Result<Fact, CatalogFailure> {
     let fact = match subject.clone() {
-        Subject::All | Subject::Deletion { .. } | Subject::Limit(_) | Subject::Replaced { .. } | Subject::Void(_) => {
-            None
-        }
+        Subject::All
+        | Subject::Deletion { .. }
+        | Subject::Limit(_)
+        | Subject::Replaced { .. }
+        | Subject::Rejected { .. }
+        | Subject::Void(_) => None,
         Subject::Kept { id, key, version, written } => {
             let locate = query::history::locate(id, key, VersionLabel { version, written });
             let mut found = fetch(source, locate).await?.unwrap_or_default();

@@ -90,6 +90,10 @@ pub enum Subject {
         /// The oldest version that the write has left, which may be its own.
         oldest: VersionLabel,
     },
+    /// A recovery that could not read the whole log has not followed the [`Replaced`](Self::Replaced) entry with these fields, so
+    /// later recoveries ignore that entry too. The revision is that of the entry, so that the log forgets both together.
+    #[doc(hidden)]
+    Rejected { path: ObjectPath, version: VersionLabel, by: VersionLabel },
 }
 
 impl Subject {
@@ -124,10 +128,15 @@ impl Subject {
     /// Whether `ChangeLogRequest::Adopt`, with which a recovery restores revisions, also marks this subject.
     ///
     /// Settings are marked because there are few of them. A version number that the recovery has skipped is marked because the log
-    /// does not have it yet, and the blob that was the reason for it may be deleted before the next checkpoint.
+    /// does not have it yet, and the blob that was the reason for it may be deleted before the next checkpoint. The log does not
+    /// have a rejection yet either, and a catalog that may lack objects makes no checkpoint.
     #[must_use]
     pub fn is_marked_when_adopted(&self) -> bool {
-        self.is_setting() || matches!(self, Self::Removal { blob, .. } if blob.is_placeholder())
+        match self {
+            Self::Removal { blob, .. } => blob.is_placeholder(),
+            Self::Rejected { .. } => true,
+            _ => self.is_setting(),
+        }
     }
 }
 

@@ -39,6 +39,9 @@ impl fmt::Display for Subject {
             Self::Replaced { path, version, by, oldest } => {
                 write!(f, "replaced {} {version} {by} {oldest} {}", path.bucket, path.key.as_str())
             }
+            Self::Rejected { path, version, by } => {
+                write!(f, "rejected {} {version} {by} {}", path.bucket, path.key.as_str())
+            }
             Self::Key(id) => write!(f, "key {id}"),
             Self::Identity(name) => write!(f, "identity {name}"),
             Self::Void(ids) => write!(f, "void {} {}", ids.first(), ids.last()),
@@ -103,12 +106,17 @@ fn read_subject(text: &str) -> Option<Subject> {
         "replaced" => {
             let mut words = rest.splitn(8, ' ');
             let bucket = words.next()?.parse().ok()?;
-            let mut read_label =
-                || Some(VersionLabel { version: words.next()?.parse().ok()?, written: read_time(words.next()?)? });
-            let version = read_label()?;
-            let by = read_label()?;
-            let oldest = read_label()?;
+            let version = read_label(&mut words)?;
+            let by = read_label(&mut words)?;
+            let oldest = read_label(&mut words)?;
             Subject::Replaced { path: ObjectPath { bucket, key: words.next()?.parse().ok()? }, version, by, oldest }
+        }
+        "rejected" => {
+            let mut words = rest.splitn(6, ' ');
+            let bucket = words.next()?.parse().ok()?;
+            let version = read_label(&mut words)?;
+            let by = read_label(&mut words)?;
+            Subject::Rejected { path: ObjectPath { bucket, key: words.next()?.parse().ok()? }, version, by }
         }
         "key" => Subject::Key(rest.parse().ok()?),
         "identity" => Subject::Identity(RecordName::read(rest)?),
@@ -152,6 +160,11 @@ fn read_path_and_version(text: &str) -> Option<(ObjectPath, Version)> {
     let (version, key) = rest.split_once(' ')?;
     let path = ObjectPath { bucket: bucket.parse().ok()?, key: key.parse().ok()? };
     Some((path, version.parse().ok()?))
+}
+
+/// Reads the next two words as `VERSION TIME`.
+fn read_label<'a>(words: &mut impl Iterator<Item = &'a str>) -> Option<VersionLabel> {
+    Some(VersionLabel { version: words.next()?.parse().ok()?, written: read_time(words.next()?)? })
 }
 
 fn read_time(millis: &str) -> Option<WallTime> {

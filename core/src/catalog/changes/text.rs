@@ -195,9 +195,12 @@ fn read_entry(text: &str) -> Result<Entry, ReadError> {
 /// Reads the [`StoredFact`] that the subject calls for, and ignores the entry's other fields.
 fn read_fact(subject: &Subject, entry: &Value) -> Option<Fact> {
     match subject {
-        Subject::All | Subject::Deletion { .. } | Subject::Limit(_) | Subject::Replaced { .. } | Subject::Void(_) => {
-            None
-        }
+        Subject::All
+        | Subject::Deletion { .. }
+        | Subject::Limit(_)
+        | Subject::Replaced { .. }
+        | Subject::Rejected { .. }
+        | Subject::Void(_) => None,
         Subject::Removal { .. } => Some(Fact::GoneAfter(Version::new(entry.get("after")?.as_u64()?))),
         Subject::Bucket(bucket)
         | Subject::BucketField { bucket, .. }

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 
 use super::hints::Hints;
 use crate::base::time::WallTime;
-use crate::catalog::changes::Fact;
+use crate::catalog::changes::{Entry, Fact, Subject};
 use crate::object::{BlobId, ObjectPath, Version, VersionLabel};
 use crate::recovery::abandoned::AbandonedWrites;
 use crate::recovery::buckets::BucketPlan;
@@ -34,6 +34,8 @@ pub(in crate::recovery) struct KeyFindings {
     pub(super) vanished: BTreeSet<Vanished>,
     /// All its hints about displaced versions, including the doubtful ones.
     pub(super) hints: Hints,
+    /// Its [rejections](Subject::Rejected) of such hints, with their revisions.
+    pub(super) rejections: BTreeMap<Subject, u64>,
     /// Ordered by the number of the removed version.
     gaps: Vec<Gap>,
     /// When the removed versions of each number were written. A catalog that was restored from a backup uses numbers again.
@@ -68,6 +70,7 @@ impl KeyFindings {
         let mut removed_by_catalog = BTreeSet::new();
         let mut vanished = BTreeSet::new();
         let mut hints = Hints::default();
+        let mut rejections = BTreeMap::new();
         for line in lines {
             if line.starts_with('{') {
                 let entry = line.parse().ok()?;
@@ -79,6 +82,12 @@ impl KeyFindings {
                 moves.push(Move::from_entry(entry)?);
             } else if let Some(entry) = line.strip_prefix("replaced ") {
                 hints.add(&entry.parse().ok()?);
+            } else if let Some(entry) = line.strip_prefix("replaced-in-catalog ") {
+                hints.add(&entry.parse().ok()?);
+                hints.replacements.last_mut()?.is_in_catalog = true;
+            } else if let Some(entry) = line.strip_prefix("rejected ") {
+                let Entry { change, .. } = entry.parse().ok()?;
+                rejections.insert(change.subject, change.revision);
             } else if let Some(version) = line.strip_prefix("seen ") {
                 // The catalog that is being recovered knows of this removal itself, not only the log on the disks.
                 removed_by_catalog.insert(version.parse().ok()?);
@@ -119,6 +128,7 @@ impl KeyFindings {
             removals,
             vanished,
             hints,
+            rejections,
         })
     }
 

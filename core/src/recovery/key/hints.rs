@@ -8,15 +8,19 @@
 //!
 //! Unlike a client's removal, a hint holds only if the writes before it hold. A recovery may give up such a write, or give a version
 //! `null` an ID, and then keeps what these had displaced. So a hint from around that time is ignored, also by later recoveries.
+//!
+//! An incomplete recovery and an accepted catalog both [cancel](crate::recovery::limits) the earlier hints. But a version that was
+//! replaced may lie between real ones, and would push out the oldest if it returned. So a hint about a replacement stays
+//! [in force](Survey::is_in_force) if the incomplete recovery has not rejected it, or if the accepted catalog has it itself.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::KeyFindings;
 use crate::base::time::WallTime;
-use crate::catalog::changes::{Change, Entry, Fact, Subject};
+use crate::catalog::changes::{Change, Entry, Fact, KEPT_FOR, Subject};
 use crate::catalog::rebuild::LATE;
-use crate::object::{BlobId, Version, VersionLabel};
+use crate::object::{BlobId, ObjectPath, Version, VersionLabel};
 use crate::recovery::Survey;
 use crate::recovery::buckets::BucketPlan;
 use crate::recovery::displaced::{Vanished, revision_of_marker_id};
@@ -48,6 +52,16 @@ pub(super) struct Replacement {
     /// The oldest version that the write has left.
     oldest: WriteOrder,
     pub(super) change: Change,
+    /// Whether the catalog that is being recovered has this subject, and not only the log on the disks.
+    pub(super) is_in_catalog: bool,
+}
+
+impl Replacement {
+    /// What a catalog must adopt so that later recoveries ignore this hint.
+    pub(super) fn rejection(&self, path: &ObjectPath) -> Change {
+        let subject = Subject::Rejected { path: path.clone(), version: label_of(self.replaced), by: label_of(self.by) };
+        Change { subject, revision: self.change.revision }
+    }
 }
 
 impl Hints {
@@ -59,7 +73,11 @@ impl Hints {
             (Subject::Removal { blob, .. }, _) if blob.is_placeholder() => return,
             (&Subject::Replaced { version, by, oldest, .. }, _) => {
                 let [replaced, by, oldest] = [version, by, oldest].map(order_of);
-                return self.replacements.push(Replacement { replaced, by, oldest, change: entry.change.clone() });
+                // The entries about one replacement follow each other, and the one with the highest revision comes last.
+                let earlier = self.replacements.pop_if(|earlier| earlier.replaced == replaced && earlier.by == by);
+                let is_in_catalog = earlier.is_some_and(|earlier| earlier.is_in_catalog);
+                let change = entry.change.clone();
+                return self.replacements.push(Replacement { replaced, by, oldest, change, is_in_catalog });
             }
             (&Subject::Removal { version, written: Some(written), .. }, Fact::GoneAfter(below)) => {
                 (VersionLabel { version, written }, *below)
@@ -99,7 +117,34 @@ const fn order_of(label: VersionLabel) -> WriteOrder {
     WriteOrder { written: label.written, version: label.version }
 }
 
+const fn label_of(order: WriteOrder) -> VersionLabel {
+    VersionLabel { version: order.version, written: order.written }
+}
+
 impl Survey<'_> {
+    /// Whether earlier recoveries have left this hint in force. It may still need a confirmation.
+    pub(super) fn is_in_force(&self, hint: &Replacement, findings: &KeyFindings, bucket: &BucketPlan) -> bool {
+        if findings.rejections.contains_key(&hint.rejection(&findings.path).subject) {
+            return false;
+        }
+        if bucket.former_limits.cancelled_until() < Some(hint.by.written) {
+            return true;
+        }
+        let logged_at = WallTime::from_millis(hint.change.revision);
+        // An old disk may still have the hint after the log has forgotten its rejection.
+        let may_lack_rejection = logged_at + KEPT_FOR <= self.latest_time();
+        let given_up_until = bucket.former_limits.given_up_until();
+        // An accepted catalog logs its own hints again, with the revision of its cancellation.
+        let is_given_up = Some(hint.by.written) <= given_up_until && Some(logged_at) < given_up_until;
+        !may_lack_rejection && !is_given_up
+    }
+
+    /// The subjects about replacements that stay in force if the catalog is accepted.
+    pub(super) fn accepted_replacements(&self, findings: &KeyFindings, bucket: &BucketPlan) -> Vec<Subject> {
+        let own = findings.hints.replacements.iter().filter(|hint| hint.is_in_catalog);
+        own.filter(|hint| self.is_in_force(hint, findings, bucket)).map(|hint| hint.change.subject.clone()).collect()
+    }
+
     /// The hints that the recovery follows.
     pub(super) fn trusted_hints(&self, findings: &KeyFindings, bucket: &BucketPlan) -> Hints {
         // An unread part of the log may have a reason to doubt them.

@@ -7,7 +7,7 @@
 mod superseded;
 
 use alloc::borrow::Cow;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::{KeyFindings, KeyPlan, RebuildOptions, Removal, Renumbering, ReservedNumber, Restoration, Update};
@@ -44,6 +44,7 @@ impl Survey<'_> {
             choices,
             rules: bucket.wanted.as_ref().map(|wanted| wanted.record.rules()).unwrap_or_default(),
             candidates: BTreeMap::new(),
+            confirmed_writes: BTreeSet::new(),
             plan: KeyPlan::new(findings.path.clone()),
             live: Vec::new(),
         };
@@ -55,6 +56,7 @@ impl Survey<'_> {
         planner.select_candidates();
         planner.drop_superseded_candidates(&hints);
         if let Some(wanted) = &bucket.wanted {
+            planner.log_rejections();
             let highest_removed = planner.plan.removed.iter().map(|removal| removal.version).max();
             planner.plan_candidates(&wanted.record);
             planner.log_marker_ids();
@@ -75,6 +77,8 @@ struct Planner<'s, 'f> {
     /// The versioning and retention that the bucket has after the recovery.
     rules: VersionRules,
     candidates: BTreeMap<BlobId, &'f Finding>,
+    /// The writes whose hints about replacements were confirmed.
+    confirmed_writes: BTreeSet<WriteOrder>,
     plan: KeyPlan,
     live: Vec<FoundVersion<'f>>,
 }

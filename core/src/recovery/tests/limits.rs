@@ -37,7 +37,7 @@ impl Run {
         self.store.catalog.lock().unwrap().1 += 600_000;
     }
 
-    fn wait_days(&self, days: u64) {
+    pub(super) fn wait_days(&self, days: u64) {
         self.store.catalog.lock().unwrap().1 += days * 86_400_000;
     }
 

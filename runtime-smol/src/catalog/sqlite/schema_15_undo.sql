@@ -50,7 +50,7 @@ ALTER TABLE outbox DROP COLUMN key_digest;
 DELETE FROM bucket_settings WHERE name = 'import-tracking';
 -- Sets aside the subjects that the earlier release cannot read, and asks for a checkpoint without them.
 INSERT OR REPLACE INTO records SELECT 'kept change 15', subject, CAST(revision AS TEXT) FROM changes
-WHERE subject GLOB 'limit *' OR subject GLOB 'replaced *' OR subject GLOB 'identity import *'
+WHERE subject GLOB 'limit *' OR subject GLOB 'replaced *' OR subject GLOB 'rejected *' OR subject GLOB 'identity import *'
     OR subject GLOB 'identity key *[^!-~]*' OR subject GLOB 'key *[^!-~]*';
 DELETE FROM changes WHERE subject IN (SELECT key FROM records WHERE kind = 'kept change 15');
 INSERT OR IGNORE INTO changes SELECT 'all subjects', 1, 0 WHERE EXISTS (SELECT 1 FROM records WHERE kind = 'kept change 15');

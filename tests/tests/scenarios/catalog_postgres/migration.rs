@@ -417,10 +417,14 @@ fn a_downgrade_sets_former_limits_and_replaced_versions_aside_until_the_next_upg
     drop(connect(&database));
     let all = "SELECT subject || ' ' || revision FROM lode.changes WHERE subject !~ '^bucket' ORDER BY 1";
     let replaced = "replaced objects 1 5 3 9 2 7 a";
-    let insert =
-        format!("INSERT INTO lode.changes VALUES ('limit objects 0 0 2 changed', 8, FALSE), ('{replaced}', 9, FALSE)");
+    let rejected = "rejected objects 1 5 3 9 a";
+    let rows = format!("('limit objects 0 0 2 changed', 8, FALSE), ('{replaced}', 9, FALSE), ('{rejected}', 9, FALSE)");
+    let insert = format!("INSERT INTO lode.changes VALUES {rows}");
     postgres.sql(&database, &format!("{insert}; {UNDO_TO_10}"));
     assert_eq!(postgres.sql(&database, all), "all subjects 1");
     drop(connect(&database));
-    assert_eq!(postgres.sql(&database, all), format!("all subjects 1\nlimit objects 0 0 2 changed 8\n{replaced} 9"));
+    assert_eq!(
+        postgres.sql(&database, all),
+        format!("all subjects 1\nlimit objects 0 0 2 changed 8\n{rejected} 9\n{replaced} 9")
+    );
 }

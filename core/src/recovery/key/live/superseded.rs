@@ -15,6 +15,7 @@ use core::cmp::Reverse;
 
 use super::Planner;
 use crate::base::time::WallTime;
+use crate::catalog::changes::Change;
 use crate::object::{BlobId, VersionLabel};
 use crate::recovery::buckets::Certainty;
 use crate::recovery::displaced::{
@@ -82,8 +83,6 @@ impl Planner<'_, '_> {
         if !self.survey.is_log_complete() {
             self.drop_earlier_nulls_without_data();
         }
-        // This holds until the hints turn out to be usable.
-        self.plan.rejects_hint = !findings.hints.replacements.is_empty();
         if self.bucket.certainty != Certainty::Logged {
             return;
         }
@@ -129,30 +128,42 @@ impl Planner<'_, '_> {
     /// A hint may result from a write that was never acknowledged, and that only unread disks have. What such a write has replaced
     /// must stay, so each hint needs a confirmation.
     fn drop_confirmed_replacements(&mut self) {
-        let mut hints = self.survey.undoubted_hints(self.findings, self.bucket.former_limits.given_up_until());
+        let mut hints = self.survey.undoubted_hints(self.findings, None);
+        hints.replacements.retain(|hint| self.survey.is_in_force(hint, self.findings, self.bucket));
         self.retain_confirmed(&mut hints.replacements);
+        // Only a bucket without an undo window logs replacements, so no undo can have brought these back.
         for blob in self.certainly_replaced(&hints) {
-            self.drop_unless_kept(blob, CatalogLock::Outdated);
+            self.drop_candidate(blob, CatalogLock::Outdated);
         }
-        self.plan.rejects_hint = self.has_rejected_hint(&hints.replacements);
+        self.confirmed_writes = hints.replacements.iter().map(|hint| hint.by).collect();
         // The next recovery needs them, too.
         self.plan.logged.extend(hints.replacements.into_iter().map(|hint| hint.change));
         self.plan.deduplicate_logged();
     }
 
-    /// Whether a replacement that is not cancelled yet lacks its confirmation, or names a version that stays.
-    fn has_rejected_hint(&self, confirmed: &[Replacement]) -> bool {
-        let confirmed: BTreeSet<WriteOrder> = confirmed.iter().map(|hint| hint.by).collect();
+    /// Logs which hints later recoveries must ignore. They could otherwise drop a version that this recovery has kept.
+    pub(super) fn log_rejections(&mut self) {
+        let findings = self.findings;
+        let earlier =
+            findings.rejections.iter().map(|(subject, &revision)| Change { subject: subject.clone(), revision });
+        self.plan.logged.extend(earlier);
+        if !self.survey.is_log_complete() {
+            let rejections: Vec<Change> = self.rejected_hints().map(|hint| hint.rejection(&findings.path)).collect();
+            self.plan.logged.extend(rejections);
+        }
+    }
+
+    /// The replacements that are still in force, but lack their confirmation or name a version that stays.
+    fn rejected_hints(&self) -> impl Iterator<Item = &Replacement> {
         let remaining: BTreeSet<WriteOrder> =
             self.candidates.values().filter_map(|finding| finding.write_order()).collect();
-        let given_up_until = self.bucket.former_limits.given_up_until();
-        let mut in_force =
-            self.findings.hints.replacements.iter().filter(|hint| given_up_until < Some(hint.by.written));
-        in_force.any(|hint| {
+        let is_rejected = move |hint: &&Replacement| {
             // A write below all versions leaves no trace, so it often cannot be confirmed. But it can no longer be live either.
             let may_be_live = remaining.first().is_none_or(|oldest| *oldest < hint.by);
-            remaining.contains(&hint.replaced) || (may_be_live && !confirmed.contains(&hint.by))
-        })
+            remaining.contains(&hint.replaced) || (may_be_live && !self.confirmed_writes.contains(&hint.by))
+        };
+        let rejected = self.findings.hints.replacements.iter().filter(is_rejected);
+        rejected.filter(|hint| self.survey.is_in_force(hint, self.findings, self.bucket))
     }
 
     /// Follows the hints of an incomplete log about the oldest version, where the known writes have had the same effect.
@@ -168,7 +179,10 @@ impl Planner<'_, '_> {
         let pushed_out = BTreeSet::from_iter(without_hints.beyond_limit);
         let hinted = Displaced::find(findings, &self.candidates, &hints, limits);
         for blob in hinted.beyond_limit.into_iter().filter(|blob| pushed_out.contains(blob)) {
-            self.drop_unless_kept(blob, CatalogLock::MayStillApply);
+            // An undo that only the unread disks know of may have brought the version back.
+            if !self.bucket.may_have_had_window_since(self.candidates[&blob].time()) {
+                self.drop_candidate(blob, CatalogLock::MayStillApply);
+            }
         }
     }
 
@@ -230,13 +244,6 @@ impl Planner<'_, '_> {
     fn last_write_with_id(&self) -> Option<WallTime> {
         let has_id = |finding: &&Finding| finding.properties().is_some_and(|all| all.was_written_with_id());
         self.findings.blobs.iter().filter(has_id).map(Finding::time).max()
-    }
-
-    /// An undo that only the unread disks know of may have brought the version back.
-    fn drop_unless_kept(&mut self, blob: BlobId, lock: CatalogLock) {
-        if !self.bucket.may_have_had_window_since(self.candidates[&blob].time()) {
-            self.drop_candidate(blob, lock);
-        }
     }
 
     /// An incomplete log alone drops no other version. But a backup may have one that this log shows as displaced, and that the

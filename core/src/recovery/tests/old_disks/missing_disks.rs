@@ -11,11 +11,24 @@ enum Meanwhile {
     /// `lode server` declares the catalog whole if the redundancy covers the missing disk. Only then does it make a checkpoint.
     Checkpoint,
     AnotherIncompleteRecovery,
+    /// A backup is accepted that lacks only a write to another key.
+    BackupIsAccepted,
     CatalogIsLost,
 }
 
-const ALL_MEANWHILE: [Meanwhile; 3] =
-    [Meanwhile::Checkpoint, Meanwhile::AnotherIncompleteRecovery, Meanwhile::CatalogIsLost];
+const ALL_MEANWHILE: [Meanwhile; 4] = [
+    Meanwhile::Checkpoint,
+    Meanwhile::AnotherIncompleteRecovery,
+    Meanwhile::BackupIsAccepted,
+    Meanwhile::CatalogIsLost,
+];
+
+/// What the client of a write has heard.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Acknowledged,
+    Unknown,
+}
 
 impl Run {
     /// The catalog is lost, and one disk is missing. Another has missed the deletions of the second list of steps.
@@ -46,6 +59,11 @@ impl Run {
     ) {
         let on_old_disk = self.take_with_absent_disk(before, while_away);
         let expected = self.visible_versions();
+        // In some buckets, this leaves a hint that the recovery must reject.
+        for outcome in [Outcome::Acknowledged, Outcome::Acknowledged, Outcome::Acknowledged, Outcome::Unknown] {
+            self.put_other_key(outcome);
+        }
+        self.store.logged(Request::Bucket(BucketRequest::List));
         self.take(Step::RecoverWithoutSomeDisks);
         for event in meanwhile {
             match event {
@@ -55,6 +73,7 @@ impl Run {
                     self.store.collect();
                 }
                 Meanwhile::AnotherIncompleteRecovery => self.take(Step::RecoverWithoutSomeDisks),
+                Meanwhile::BackupIsAccepted => self.accept_recent_backup(),
                 Meanwhile::CatalogIsLost => self.store.lose_catalog(),
             }
         }
@@ -62,6 +81,14 @@ impl Run {
         self.store.recover();
         let found = self.visible_versions();
         assert!(found.starts_with(&expected) && found.first() == expected.first(), "{found:?} of {expected:?}");
+    }
+
+    /// Returns the visible versions once the limit has been applied.
+    fn recover_with_returned_disk(&mut self, on_old_disk: &[BlobId]) -> Vec<Version> {
+        self.return_disk(on_old_disk);
+        self.store.recover();
+        self.take(Step::Trim);
+        self.visible_versions()
     }
 
     /// A backup from between the two lists of steps is recovered while a disk is missing that holds a copy of each of its versions.
@@ -131,6 +158,23 @@ impl Run {
         self.restore(backup);
         self.store.accept();
         self.store.logged(Request::Bucket(BucketRequest::List));
+    }
+
+    /// Gives up one write to another key.
+    fn accept_recent_backup(&mut self) {
+        let backup = self.backup();
+        self.put_other_key(Outcome::Acknowledged);
+        self.accept(backup);
+        self.store.make_checkpoint();
+    }
+
+    /// Writes another key of the bucket. Unless the write is acknowledged, its blob has no label.
+    fn put_other_key(&self, outcome: Outcome) {
+        let blob = self.store.next_blob_with_proof();
+        self.store.put(ObjectPath { bucket: bucket(), key: "other".parse().unwrap() }, "body".into());
+        if outcome == Outcome::Unknown {
+            self.store.blobs.lock().unwrap().get_mut(&blob).unwrap().0.label = None;
+        }
     }
 
     /// Only missing disks have these blobs.
@@ -616,24 +660,139 @@ fn a_replaced_version_takes_no_room_from_the_writes_after_an_incomplete_recovery
     assert_eq!(run.visible_versions(), expected);
 }
 
+/// An incomplete recovery has kept a version although a hint names it. The gap of a later removal would seem to confirm that hint.
+struct KeptAgainstHint {
+    run: Run,
+    kept: Version,
+    /// They include the batch with the hint.
+    earlier_blobs: Vec<BlobId>,
+}
+
+impl KeptAgainstHint {
+    fn new() -> Self {
+        let mut run = Run::new();
+        run.take_all(&WRITE_NULL_IN_THE_MIDDLE);
+        let null = run.store.versions_of(path()).swap_remove(1);
+        let unacknowledged = run.put_without_label().blob;
+        run.take_all(&[ENABLE, Step::Put]);
+        run.return_disk(&[null.blob]);
+        run.hide([unacknowledged]);
+        let earlier_blobs = run.stored_blobs();
+        run.take(Step::RecoverWithoutSomeDisks);
+        run.store.answer(Request::Recovery(RecoveryRequest::HoldParts { hold: false }));
+        Self { run, kept: null.version, earlier_blobs }
+    }
+}
+
 #[test]
 fn a_version_that_an_incomplete_recovery_has_kept_against_a_hint_stays_in_later_ones() {
+    let KeptAgainstHint { mut run, kept, earlier_blobs } = KeptAgainstHint::new();
+    run.take(Step::Remove(0));
+    for recovery in ["second", "third"] {
+        run.return_disk(&earlier_blobs);
+        run.take(Step::RecoverWithoutSomeDisks);
+        assert!(run.visible_versions().contains(&kept), "after the {recovery} recovery");
+        run.store.answer(Request::Recovery(RecoveryRequest::HoldParts { hold: false }));
+        run.store.make_checkpoint();
+    }
+}
+
+#[test]
+fn a_rejection_reaches_the_log_without_a_checkpoint() {
+    let KeptAgainstHint { mut run, kept, .. } = KeptAgainstHint::new();
+    run.take_all(&[Step::Remove(0), Step::RecoverWithoutSomeDisks]);
+    assert!(run.visible_versions().contains(&kept));
+}
+
+#[test]
+fn a_hint_on_an_old_disk_stays_rejected_after_the_log_has_forgotten_that() {
+    let KeptAgainstHint { mut run, kept, earlier_blobs } = KeptAgainstHint::new();
+    run.wait_days(31);
+    run.take(Step::Remove(0));
+    run.store.forget_expired_entries();
+    run.return_disk(&earlier_blobs);
+    run.store.lose_catalog();
+    run.store.recover();
+    assert!(run.visible_versions().contains(&kept));
+}
+
+#[test]
+fn an_unacknowledged_write_costs_another_key_no_version() {
+    let mut run = Run::new();
+    for step in WRITE_NULL_IN_THE_MIDDLE {
+        run.take(step);
+        if matches!(step, Step::Put) {
+            run.put_other_key(Outcome::Acknowledged);
+        }
+    }
+    let on_old_disk = run.stored_blobs();
+    run.put_other_key(Outcome::Unknown);
+    run.take_all(&REPLACE_NULL);
+    let expected = run.visible_versions();
+    run.take(Step::RecoverWithoutSomeDisks);
+
+    assert_eq!(run.recover_with_returned_disk(&on_old_disk), expected);
+}
+
+#[test]
+fn a_rejected_hint_leaves_the_others_of_its_key_in_force() {
+    let mut run = Run::new();
+    run.take_all(&[ENABLE, Step::EnableLock, Step::SetLimit(Retention::Old(1))]);
+    run.take_all(&[Step::Put, Step::Hold(0, true), Step::Put, Step::Put]);
+    let on_old_disk = run.stored_blobs();
+    let third = run.store.versions_of(path())[0].blob;
+    run.take(Step::Put);
+    let unacknowledged = run.put_without_label().blob;
+    run.take_all(&[Step::SetLimit(Retention::Old(3)), Step::Put, Step::Hold(3, false)]);
+    run.hide([unacknowledged]);
+    run.return_disk(&[third]);
+    run.take(Step::RecoverWithoutSomeDisks);
+    let expected = run.visible_versions();
+    assert_eq!(expected.iter().map(|version| version.number()).collect::<Vec<_>>(), [6, 4, 3, 1]);
+
+    assert_eq!(run.recover_with_returned_disk(&on_old_disk), expected);
+}
+
+#[test]
+fn a_later_undo_window_does_not_bring_back_a_replaced_version() {
+    let while_away = [&REPLACE_NULL[..], &[Step::SwitchWindowOn]].concat();
+    Run::new().check_old_disk_beside_missing_one(&WRITE_NULL_IN_THE_MIDDLE, &while_away);
+    Run::new().check_return_after_incomplete_recovery(&WRITE_NULL_IN_THE_MIDDLE, &while_away, &[]);
+}
+
+#[test]
+fn a_version_that_an_accepted_catalog_has_replaced_does_not_push_out_another() {
+    for acceptances in 1..=2 {
+        let mut run = Run::new();
+        let on_old_disk = run.take_with_absent_disk(&WRITE_NULL_IN_THE_MIDDLE, &REPLACE_NULL);
+        let expected = run.visible_versions();
+        for _ in 0..acceptances {
+            run.accept_recent_backup();
+        }
+        for recovery in ["first", "second"] {
+            run.store.lose_catalog();
+            assert_eq!(run.recover_with_returned_disk(&on_old_disk), expected, "in the {recovery} recovery");
+            run.store.make_checkpoint();
+            run.store.collect();
+        }
+    }
+}
+
+#[test]
+fn accepting_an_older_backup_cancels_the_hints_of_a_catalog_that_was_accepted_before() {
     let mut run = Run::new();
     run.take_all(&WRITE_NULL_IN_THE_MIDDLE);
     let null = run.store.versions_of(path()).swap_remove(1);
-    let unacknowledged = run.put_without_label().blob;
-    run.take_all(&[ENABLE, Step::Put]);
+    let older = run.backup();
+    run.take_all(&[Step::Put, Step::Remove(0)]);
+    run.accept(run.backup());
+    run.store.make_checkpoint();
     run.return_disk(&[null.blob]);
-    run.hide([unacknowledged]);
-    let with_hint = run.stored_blobs();
-    run.take(Step::RecoverWithoutSomeDisks);
-    run.store.answer(Request::Recovery(RecoveryRequest::HoldParts { hold: false }));
-    run.take(Step::Remove(0));
-    run.return_disk(&with_hint);
-    for recovery in ["second", "third"] {
-        run.take(Step::RecoverWithoutSomeDisks);
-        assert!(run.visible_versions().contains(&null.version), "after the {recovery} recovery");
-    }
+    run.accept(older);
+    run.store.lose_catalog();
+    run.store.recover();
+
+    assert!(run.visible_versions().contains(&null.version));
 }
 
 fn any_write_or_removal() -> impl Strategy<Value = Step> {
@@ -681,9 +840,31 @@ proptest! {
         limit in 1..4_u32,
         before in any_steps_with_suspensions(),
         while_away in any_steps_with_suspensions(),
-        meanwhile in prop::sample::subsequence(ALL_MEANWHILE.to_vec(), 0..=3),
+        meanwhile in prop::sample::subsequence(ALL_MEANWHILE.to_vec(), 0..=4),
     ) {
         let rules = [ENABLE, Step::SetLimit(Retention::Old(limit))];
+        Run::new().check_return_after_incomplete_recovery(&[&rules, &before[..]].concat(), &while_away, &meanwhile);
+    }
+
+    #[test]
+    fn a_disk_that_returns_after_an_incomplete_recovery_displaces_no_version_under_object_lock(
+        before in any_steps_with_holds(),
+        mut while_away in any_steps_with_holds(),
+        meanwhile in prop::sample::subsequence(ALL_MEANWHILE.to_vec(), 0..=4),
+    ) {
+        let locked = [Step::SetLimit(Retention::Old(1)), ENABLE, Step::EnableLock];
+        // A version whose hold was released stays beyond the limit for up to a day, or until a recovery.
+        while_away.push(Step::SetLimit(Retention::Unlimited));
+        Run::new().check_return_after_incomplete_recovery(&[&locked, &before[..]].concat(), &while_away, &meanwhile);
+    }
+
+    #[test]
+    fn a_disk_that_returns_after_an_incomplete_recovery_displaces_no_version_under_changing_rules(
+        before in any_steps_with_limits(),
+        while_away in any_steps_with_limits(),
+        meanwhile in prop::sample::subsequence(ALL_MEANWHILE.to_vec(), 0..=4),
+    ) {
+        let rules = [ENABLE, Step::SetLimit(Retention::Old(2))];
         Run::new().check_return_after_incomplete_recovery(&[&rules, &before[..]].concat(), &while_away, &meanwhile);
     }
 

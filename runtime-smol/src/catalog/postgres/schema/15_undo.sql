@@ -35,7 +35,7 @@ ALTER TABLE lode.outbox DROP COLUMN key_digest, DROP COLUMN retry_at, DROP COLUM
 -- import must assume that any object was changed.
 DELETE FROM lode.bucket_settings WHERE name = 'import-tracking';
 -- Sets aside the subjects that the earlier release cannot read, and asks for a checkpoint without them.
-WITH gone AS (DELETE FROM lode.changes WHERE subject ~ '^(limit|replaced) |^identity import |^(identity )?key .*[^!-~]' RETURNING subject, revision)
+WITH gone AS (DELETE FROM lode.changes WHERE subject ~ '^(limit|replaced|rejected) |^identity import |^(identity )?key .*[^!-~]' RETURNING subject, revision)
 INSERT INTO lode.records SELECT 'kept change 15', subject, revision::text FROM gone;
 INSERT INTO lode.changes SELECT 'all subjects', 1, FALSE WHERE EXISTS (SELECT FROM lode.records WHERE kind = 'kept change 15')
 ON CONFLICT DO NOTHING;

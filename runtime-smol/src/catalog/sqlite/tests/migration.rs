@@ -346,12 +346,15 @@ fn a_downgrade_sets_former_limits_and_replaced_versions_aside_until_the_next_upg
         rusqlite::Connection::open(&file).unwrap().query_row(all, (), |row| row.get::<_, String>(0)).unwrap()
     };
     let replaced = "replaced objects 1 5 3 9 2 7 a";
-    let insert = format!("INSERT INTO changes VALUES ('limit objects 0 0 2 changed', 8, 0), ('{replaced}', 9, 0)");
+    let rejected = "rejected objects 1 5 3 9 a";
+    let insert = format!(
+        "INSERT INTO changes VALUES ('limit objects 0 0 2 changed', 8, 0), ('{replaced}', 9, 0), ('{rejected}', 9, 0)"
+    );
     super::super::open::for_writing(&file).unwrap().execute_batch(&insert).unwrap();
     rusqlite::Connection::open(&file).unwrap().execute_batch(include_str!("../schema_15_undo.sql")).unwrap();
     assert_eq!(changes(), "all subjects 1");
     drop(open(&file));
-    assert_eq!(changes(), format!("all subjects 1,limit objects 0 0 2 changed 8,{replaced} 9"));
+    assert_eq!(changes(), format!("all subjects 1,limit objects 0 0 2 changed 8,{rejected} 9,{replaced} 9"));
 }
 
 #[test]
