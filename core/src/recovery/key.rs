@@ -64,6 +64,8 @@ pub(super) struct KeyPlan {
     pub(super) corrected_marks: BTreeMap<Version, Versioning>,
     /// The resulting versions that may be parts of uploads, or refer to parts, with the holders that were found.
     pub(super) upload_related: Vec<HeldBlob>,
+    /// The [rejections](Subject::Rejected) that the log does not have yet.
+    pub(super) rejections: Vec<Subject>,
     /// How many live versions the key has after the recovery.
     pub(super) version_count: usize,
     pub(super) history: HistoryPlan,
@@ -149,6 +151,7 @@ impl KeyPlan {
             markers: BTreeMap::new(),
             corrected_marks: BTreeMap::new(),
             upload_related: Vec::new(),
+            rejections: Vec::new(),
             version_count: 0,
             history: HistoryPlan::default(),
         }
@@ -175,7 +178,7 @@ impl Survey<'_> {
     pub(super) fn plan_key(&self, findings: &KeyFindings, bucket: &BucketPlan, choices: Choices) -> KeyPlan {
         let (mut plan, live) = self.plan_live_versions(findings, bucket, choices);
         plan.accepted_skips = self.accepted_skips(findings, &plan);
-        plan.accepted_replacements = self.accepted_replacements(findings, bucket);
+        plan.accepted_replacements = hints::accepted_replacements(findings, bucket);
         let has_history = !bucket.windows.is_empty() || !findings.moves.is_empty();
         if has_history {
             let timeline = self.timeline(findings, live);

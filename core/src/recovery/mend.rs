@@ -8,6 +8,7 @@
 //! is one process of an API server, from its start to its end. The ID of each blob names the run that has uploaded it.
 
 mod adopt;
+mod rejections;
 mod uploads;
 mod writes;
 
@@ -17,6 +18,7 @@ use alloc::vec::Vec;
 use futures_util::future::try_join_all;
 
 use self::adopt::Revision;
+use self::rejections::Rejections;
 use super::buckets::{BucketPlan, Certainty};
 use super::clue::parse_path;
 use super::key::{KeyFindings, KeyPlan, Removal, Renumbering, Restoration, Update};
@@ -37,6 +39,13 @@ use crate::object::{Bucket, Retention, is_log};
 const CONCURRENT_WRITES: usize = 16;
 
 type Buckets = BTreeMap<Bucket, BucketPlan>;
+
+/// What the second pass has found out.
+struct Restored {
+    /// The runs whose blobs belong to the catalog now.
+    runs: BTreeSet<Incarnation>,
+    rejections: Rejections,
+}
 
 impl Survey<'_> {
     /// Reports what [`mend`](Self::mend) would do.
@@ -86,7 +95,7 @@ impl Survey<'_> {
         self.restore_access().await?;
         self.adopt_settings(&buckets).await?;
 
-        let runs = self.second_pass(&buckets_as_planned, choices).await?;
+        let restored = self.second_pass(&buckets_as_planned, choices).await?;
         self.resolve_doubtful_parts(Mode::Apply).await?;
         // This must follow the parts. After an interruption, the next attempt would take a missing part for one that was removed.
         io.adopt_section("sharing", Revision::AsLogged).await?;
@@ -95,7 +104,7 @@ impl Survey<'_> {
         self.adopt_void_blobs().await?;
         self.forget_run_leases().await?;
         self.skip_forgotten_numbers(&buckets).await?;
-        self.finish(&buckets, runs, id).await
+        self.finish(&buckets, restored, id).await
     }
 
     /// Keeps the catalog as it is, and gives it this id, which no catalog has had. What it lacks is given up: the blobs are
@@ -118,7 +127,7 @@ impl Survey<'_> {
         let mut keys = io.groups("key");
         while let plans @ [_, ..] = &*self.next_plans(&mut keys, &buckets, choices, Pass::Writing)? {
             let mut logged = logged_changes(plans);
-            // The logged removals are given up like everything else that the catalog lacks.
+            // The logged removals are given up like everything else that the catalog lacks. Of the hints, only its own count.
             logged.retain(|change| {
                 !matches!(change.subject, Subject::Removal { .. } | Subject::Replaced { .. } | Subject::Rejected { .. })
             });
@@ -152,7 +161,8 @@ impl Survey<'_> {
         settings.map(|settings| plan.former_limits.cancellation(&settings.record, now, end)).unwrap_or_default()
     }
 
-    /// Gives an accepted catalog's own hints the revision of its cancellation, so that they stay in force.
+    /// Gives an accepted catalog's own hints the revision of its cancellation, so that they stay in force. Both must be
+    /// adopted [above the log](Revision::AboveLog).
     fn renew_accepted_replacements(&self, plan: &KeyPlan, buckets: &Buckets) -> Vec<Change> {
         let Some(bucket) = buckets.get(&plan.path.bucket) else { return Vec::new() };
         let revision = bucket.former_limits.end_of_cancellation(self.latest_time()).as_millis();
@@ -210,11 +220,12 @@ impl Survey<'_> {
         Ok(())
     }
 
-    /// Restores and updates the versions of all keys. Returns the runs whose blobs belong to the catalog now.
-    async fn second_pass(&self, buckets: &Buckets, choices: Choices) -> Result<BTreeSet<Incarnation>, RecoveryError> {
+    /// Restores and updates the versions of all keys.
+    async fn second_pass(&self, buckets: &Buckets, choices: Choices) -> Result<Restored, RecoveryError> {
         let io = self.io;
         let mut keys = io.groups("key");
         let mut runs = self.options.runs.clone();
+        let mut rejections = Rejections::default();
         while let plans @ [_, ..] = &*self.next_plans(&mut keys, buckets, choices, Pass::Writing)? {
             let restored: Vec<_> = plans.iter().flat_map(|plan| &plan.restored).map(|one| one.held.clone()).collect();
             let kept = plans.iter().flat_map(|plan| plan.history.kept());
@@ -225,10 +236,11 @@ impl Survey<'_> {
             }
             for_each_concurrently(plans, |plan| io.update_versions(plan)).await?;
             io.adopt(logged_changes(plans), Revision::AsLogged).await?;
+            plans.iter().for_each(|plan| rejections.add(&plan.path.bucket, &plan.rejections));
             io.write_missing_labels(plans).await;
             plans.iter().for_each(|plan| self.report_key(plan));
         }
-        Ok(runs)
+        Ok(Restored { runs, rejections })
     }
 
     /// The plans for the next keys, which have about a page of blobs. Empty after the last key.
@@ -372,7 +384,7 @@ impl Survey<'_> {
     }
 
     /// Records what was read, and ends the staleness of the catalog with the last request.
-    async fn finish(&self, buckets: &Buckets, runs: BTreeSet<Incarnation>, id: CatalogId) -> Result<(), RecoveryError> {
+    async fn finish(&self, buckets: &Buckets, restored: Restored, id: CatalogId) -> Result<(), RecoveryError> {
         let io = self.io;
         io.ask_for_checkpoint().await?;
         // Objects on the data servers that were not read may need parts that nothing in this catalog refers to.
@@ -384,19 +396,26 @@ impl Survey<'_> {
         // Unknown blobs of registered runs get deleted. Blobs that a lost catalog has not read must never be.
         let may_lack_objects = self.is_lost && self.options.lacks_servers;
         if !may_lack_objects {
-            for uploader in runs {
+            for uploader in restored.runs {
                 io.write(Request::Server(ServerRequest::Register { uploader })).await?;
             }
         }
-        // What was not read may tell of higher limits. Cancelling them also cancels the hints, which the next attempt needs if this
-        // one is interrupted. So it comes as late as possible.
+        // The next attempt needs the limits and all hints if this one is interrupted. So this comes as late as possible.
         if !self.is_log_complete() {
-            let cancellations =
-                buckets.values().flat_map(|plan| self.cancel_limits(plan, plan.wanted.as_ref(), PeriodEnd::Unread));
-            io.adopt(cancellations.collect(), Revision::AsLogged).await?;
+            self.cancel_doubtful_entries(buckets, &restored.rejections).await?;
         }
         io.write(Request::Recovery(RecoveryRequest::Renew { id })).await?;
         Ok(())
+    }
+
+    /// What was not read may tell of higher limits. So later recoveries must not drop what this one has kept.
+    async fn cancel_doubtful_entries(&self, buckets: &Buckets, rejections: &Rejections) -> Result<(), RecoveryError> {
+        let mut changes = Vec::new();
+        for (name, plan) in buckets {
+            changes.extend(rejections.changes(name, plan.former_limits.end_of_cancellation(self.latest_time())));
+            changes.extend(self.cancel_limits(plan, plan.wanted.as_ref(), rejections.period_end(name)));
+        }
+        self.io.adopt(changes, Revision::AsLogged).await
     }
 
     fn report_key(&self, plan: &KeyPlan) {

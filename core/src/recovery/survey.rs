@@ -105,7 +105,7 @@ impl Survey<'_> {
         self.last_write_by_run.values().max().copied().unwrap_or(WallTime::EPOCH)
     }
 
-    /// The present time, unless the last write is later or there is no clock.
+    /// The later of the catalog's clock and the last write.
     pub(super) fn latest_time(&self) -> WallTime {
         self.last_write_time().max(self.now.unwrap_or(WallTime::EPOCH))
     }

@@ -90,7 +90,7 @@ export class Failure extends Error {
  * @param {string} method
  * @param {string} address
  * @param {Options} [options]
- * @returns {Promise<XMLHttpRequest>} Whatever its status is, except 401. After a logout, it never settles.
+ * @returns {Promise<XMLHttpRequest>} Whatever its status is, except 401. If it begins after a logout, it never settles.
  */
 export function send(method, address, { headers = {}, body, signal, type = "", onProgress, patienceMs = 70_000 } = {}) {
   return new Promise((resolve, reject) => {

@@ -91,7 +91,7 @@ pub enum Subject {
         oldest: VersionLabel,
     },
     /// A recovery that could not read the whole log has not followed the [`Replaced`](Self::Replaced) entry with these fields, so
-    /// later recoveries ignore that entry too. The revision is that of the entry, so that the log forgets both together.
+    /// later recoveries ignore that entry too. The revision is the time of the recovery, so this outlasts that entry.
     #[doc(hidden)]
     Rejected { path: ObjectPath, version: VersionLabel, by: VersionLabel },
 }

@@ -11,7 +11,8 @@
 //!
 //! An incomplete recovery and an accepted catalog both [cancel](crate::recovery::limits) the earlier hints. But a version that was
 //! replaced may lie between real ones, and would push out the oldest if it returned. So a hint about a replacement stays
-//! [in force](Survey::is_in_force) if the incomplete recovery has not rejected it, or if the accepted catalog has it itself.
+//! [in force](Survey::is_in_force) for as long as the log keeps it, unless the incomplete recovery has rejected it, or the
+//! accepted catalog [disagrees](accepted_replacements).
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -23,7 +24,7 @@ use crate::catalog::rebuild::LATE;
 use crate::object::{BlobId, ObjectPath, Version, VersionLabel};
 use crate::recovery::Survey;
 use crate::recovery::buckets::BucketPlan;
-use crate::recovery::displaced::{Vanished, revision_of_marker_id};
+use crate::recovery::displaced::{Vanished, is_null, revision_of_marker_id};
 use crate::recovery::finding::{Finding, WriteOrder};
 use crate::recovery::log::LoggedRemoval;
 
@@ -57,10 +58,9 @@ pub(super) struct Replacement {
 }
 
 impl Replacement {
-    /// What a catalog must adopt so that later recoveries ignore this hint.
-    pub(super) fn rejection(&self, path: &ObjectPath) -> Change {
-        let subject = Subject::Rejected { path: path.clone(), version: label_of(self.replaced), by: label_of(self.by) };
-        Change { subject, revision: self.change.revision }
+    /// The subject that makes later recoveries ignore this hint.
+    pub(super) fn rejection(&self, path: &ObjectPath) -> Subject {
+        Subject::Rejected { path: path.clone(), version: label_of(self.replaced), by: label_of(self.by) }
     }
 }
 
@@ -113,6 +113,24 @@ pub(super) fn known_writes(findings: &KeyFindings) -> BTreeSet<WriteOrder> {
     found.chain(removed).chain(kept).collect()
 }
 
+/// The hints about replacements that stay in force if the catalog is accepted. It must have them itself, and lack the versions that
+/// they would drop.
+pub(super) fn accepted_replacements(findings: &KeyFindings, bucket: &BucketPlan) -> Vec<Subject> {
+    let Some(settings) = bucket.present.as_ref().filter(|_| !findings.hints.replacements.is_empty()) else {
+        return Vec::new();
+    };
+    let held = || findings.blobs.iter().filter(|finding| finding.held.is_some());
+    let held_writes: BTreeSet<WriteOrder> = held().filter_map(Finding::write_order).collect();
+    // Without Object Lock, a hint also drops a version `null` before the one that it names.
+    let nulls = held().filter(|finding| settings.record.lock.is_none() && is_null(finding, settings.record.rules()));
+    let first_null = nulls.filter_map(Finding::write_order).min();
+    let drops_held_version = |hint: &Replacement| {
+        held_writes.contains(&hint.replaced) || first_null.is_some_and(|null| null < hint.replaced)
+    };
+    let accepted = findings.hints.replacements.iter().filter(|hint| hint.is_in_catalog && !drops_held_version(hint));
+    accepted.map(|hint| hint.change.subject.clone()).collect()
+}
+
 const fn order_of(label: VersionLabel) -> WriteOrder {
     WriteOrder { written: label.written, version: label.version }
 }
@@ -124,7 +142,7 @@ const fn label_of(order: WriteOrder) -> VersionLabel {
 impl Survey<'_> {
     /// Whether earlier recoveries have left this hint in force. It may still need a confirmation.
     pub(super) fn is_in_force(&self, hint: &Replacement, findings: &KeyFindings, bucket: &BucketPlan) -> bool {
-        if findings.rejections.contains_key(&hint.rejection(&findings.path).subject) {
+        if findings.rejections.contains_key(&hint.rejection(&findings.path)) {
             return false;
         }
         if bucket.former_limits.cancelled_until() < Some(hint.by.written) {
@@ -134,15 +152,9 @@ impl Survey<'_> {
         // An old disk may still have the hint after the log has forgotten its rejection.
         let may_lack_rejection = logged_at + KEPT_FOR <= self.latest_time();
         let given_up_until = bucket.former_limits.given_up_until();
-        // An accepted catalog logs its own hints again, with the revision of its cancellation.
+        // A hint with at least the revision of that cancellation was renewed by the accepted catalog.
         let is_given_up = Some(hint.by.written) <= given_up_until && Some(logged_at) < given_up_until;
         !may_lack_rejection && !is_given_up
-    }
-
-    /// The subjects about replacements that stay in force if the catalog is accepted.
-    pub(super) fn accepted_replacements(&self, findings: &KeyFindings, bucket: &BucketPlan) -> Vec<Subject> {
-        let own = findings.hints.replacements.iter().filter(|hint| hint.is_in_catalog);
-        own.filter(|hint| self.is_in_force(hint, findings, bucket)).map(|hint| hint.change.subject.clone()).collect()
     }
 
     /// The hints that the recovery follows.

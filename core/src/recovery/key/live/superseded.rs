@@ -131,7 +131,7 @@ impl Planner<'_, '_> {
         let mut hints = self.survey.undoubted_hints(self.findings, None);
         hints.replacements.retain(|hint| self.survey.is_in_force(hint, self.findings, self.bucket));
         self.retain_confirmed(&mut hints.replacements);
-        // Only a bucket without an undo window logs replacements, so no undo can have brought these back.
+        // A hint shows that the bucket had no undo window then. So no undo can have brought back what was gone by that time.
         for blob in self.certainly_replaced(&hints) {
             self.drop_candidate(blob, CatalogLock::Outdated);
         }
@@ -148,8 +148,7 @@ impl Planner<'_, '_> {
             findings.rejections.iter().map(|(subject, &revision)| Change { subject: subject.clone(), revision });
         self.plan.logged.extend(earlier);
         if !self.survey.is_log_complete() {
-            let rejections: Vec<Change> = self.rejected_hints().map(|hint| hint.rejection(&findings.path)).collect();
-            self.plan.logged.extend(rejections);
+            self.plan.rejections = self.rejected_hints().map(|hint| hint.rejection(&findings.path)).collect();
         }
     }
 

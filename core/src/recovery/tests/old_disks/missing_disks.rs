@@ -77,9 +77,7 @@ impl Run {
                 Meanwhile::CatalogIsLost => self.store.lose_catalog(),
             }
         }
-        self.return_disk(&on_old_disk);
-        self.store.recover();
-        let found = self.visible_versions();
+        let found = self.recover_with_returned_disk(&on_old_disk);
         assert!(found.starts_with(&expected) && found.first() == expected.first(), "{found:?} of {expected:?}");
     }
 
@@ -793,6 +791,81 @@ fn accepting_an_older_backup_cancels_the_hints_of_a_catalog_that_was_accepted_be
     run.store.recover();
 
     assert!(run.visible_versions().contains(&null.version));
+}
+
+#[test]
+fn a_recovery_rejects_no_hint_unless_it_reaches_its_last_requests() {
+    let mut with_rejection = 0;
+    for requests in 0.. {
+        let mut run = Run::new();
+        run.take_all(&[ENABLE, Step::EnableLock, Step::SetLimit(Retention::Old(1))]);
+        let on_old_disk =
+            run.take_with_absent_disk(&[Step::Put, Step::Hold(0, true), Step::Put, Step::Put], &[Step::Put]);
+        let successor = run.store.versions_of(path())[0].blob;
+        run.take_all(&[Step::SetLimit(Retention::Old(2)), Step::Hold(2, false)]);
+        let expected = run.visible_versions();
+        run.return_disk(&on_old_disk);
+        run.hide([successor]);
+        run.store.lose_catalog();
+        let mut survey = run.store.survey(false).unwrap();
+        survey.options.lacks_servers = true;
+        *run.store.requests_left.lock().unwrap() = Some(requests);
+        let has_finished = at_once(survey.mend(Choices::default(), CatalogId::new(97))).is_ok();
+        *run.store.requests_left.lock().unwrap() = None;
+        if has_finished {
+            break;
+        }
+        run.return_disk(&[successor]);
+        run.recover_without_some_disks();
+        run.take(Step::Trim);
+        with_rejection += usize::from(run.visible_versions() != expected);
+    }
+    // The rejections and the cancellation are the last two requests before the one that ends the recovery.
+    assert!(with_rejection <= 2, "{with_rejection} interruptions have left a rejection");
+}
+
+#[test]
+fn an_interrupted_acceptance_leaves_the_hints_of_its_catalog_in_force() {
+    for requests in 0.. {
+        let mut run = Run::new();
+        let on_old_disk = run.take_with_absent_disk(&WRITE_NULL_IN_THE_MIDDLE, &REPLACE_NULL);
+        let expected = run.visible_versions();
+        let survey = run.store.survey(false).unwrap();
+        *run.store.requests_left.lock().unwrap() = Some(requests);
+        let has_finished = at_once(survey.accept(CatalogId::new(97))).is_ok();
+        *run.store.requests_left.lock().unwrap() = None;
+        run.accept_recent_backup();
+        run.store.lose_catalog();
+
+        assert_eq!(run.recover_with_returned_disk(&on_old_disk), expected, "interrupted after {requests} requests");
+        if has_finished {
+            return;
+        }
+    }
+}
+
+#[test]
+fn an_accepted_catalog_renews_no_hint_against_a_version_that_it_has() {
+    let mut run = Run::new();
+    run.take_all(&[ENABLE, Step::EnableLock, Step::SetLimit(Retention::Old(1)), Step::Put, Step::Put]);
+    let first = run.store.versions_of(path()).swap_remove(1);
+    let backup = run.backup();
+    run.take_all(&[Step::Put, Step::SetLimit(Retention::Old(5))]);
+    run.return_disk(&[first.blob]);
+    run.restore(backup);
+    // Nobody has noticed that the catalog was set back. The entry about this removal names the first version as live.
+    run.wait_days(1);
+    run.take(Step::Remove(0));
+    run.store.recover();
+    assert!(run.visible_versions().contains(&first.version));
+    run.wait_days(20);
+    run.accept_recent_backup();
+    run.wait_days(15);
+    run.store.forget_expired_entries();
+    run.store.lose_catalog();
+    run.store.recover();
+
+    assert!(run.visible_versions().contains(&first.version));
 }
 
 fn any_write_or_removal() -> impl Strategy<Value = Step> {
