@@ -127,7 +127,8 @@ impl Survey<'_> {
         let mut keys = io.groups("key");
         while let plans @ [_, ..] = &*self.next_plans(&mut keys, &buckets, choices, Pass::Writing)? {
             let mut logged = logged_changes(plans);
-            // The logged removals are given up like everything else that the catalog lacks. Of the hints, only its own count.
+            // The logged removals are given up like everything else that the catalog lacks. Of the hints, only its own count,
+            // and the cancellation covers the others, rejected or not.
             logged.retain(|change| {
                 !matches!(change.subject, Subject::Removal { .. } | Subject::Replaced { .. } | Subject::Rejected { .. })
             });

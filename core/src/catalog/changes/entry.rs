@@ -152,6 +152,8 @@ impl Entry {
             (Fact::Gone, Subject::BucketField { .. }) => true,
             // It must outlast the period that the bucket was in, which may end at any later time.
             (Fact::Gone, Subject::Limit(period)) if period.cancels_all() => false,
+            // It belongs to such a period, and an old disk may have the rejected entry for any time.
+            (Fact::Gone, Subject::Rejected { .. }) => false,
             // If the clock was ahead when the period ended, a recovery would apply its limit to later writes.
             (Fact::Gone, Subject::Limit(_)) => is_old || is_in_future(WallTime::from_millis(self.change.revision), now),
             // No backup may bring back a key that was revoked.

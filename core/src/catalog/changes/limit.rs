@@ -41,9 +41,8 @@ pub enum PeriodEnd {
     Changed,
     /// The limit still applied at the end. Only development builds of 0.2.0 have stored such periods.
     Trimmed,
-    /// A recovery could not read the whole log. The period is unlimited, and cancels the earlier ones. Unlike other cancellations,
-    /// it leaves the bucket's entries about replaced versions in force, except for those that the recovery has
-    /// [rejected](super::Subject::Rejected).
+    /// A recovery could not read the whole log. The period is unlimited, and cancels the earlier ones. It leaves the bucket's
+    /// entries about replaced versions in force, except for those that the recovery has [rejected](super::Subject::Rejected).
     Unread,
 }
 

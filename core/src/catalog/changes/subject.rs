@@ -90,8 +90,8 @@ pub enum Subject {
         /// The oldest version that the write has left, which may be its own.
         oldest: VersionLabel,
     },
-    /// A recovery that could not read the whole log has not followed the [`Replaced`](Self::Replaced) entry with these fields, so
-    /// later recoveries ignore that entry too. The revision is the time of the recovery, so this outlasts that entry.
+    /// A recovery that could not read the whole log has not followed the [`Replaced`](Self::Replaced) entry with these fields. Its
+    /// [cancellation](super::PeriodEnd::Unread) therefore includes that entry. The revision is the time of the recovery.
     #[doc(hidden)]
     Rejected { path: ObjectPath, version: VersionLabel, by: VersionLabel },
 }
@@ -128,8 +128,8 @@ impl Subject {
     /// Whether `ChangeLogRequest::Adopt`, with which a recovery restores revisions, also marks this subject.
     ///
     /// Settings are marked because there are few of them. A version number that the recovery has skipped is marked because the log
-    /// does not have it yet, and the blob that was the reason for it may be deleted before the next checkpoint. The log does not
-    /// have a rejection yet either, and a catalog that may lack objects makes no checkpoint.
+    /// does not have it yet, and the blob that was the reason for it may be deleted before the next checkpoint. A rejection is
+    /// marked because a catalog that may lack objects makes no checkpoint.
     #[must_use]
     pub fn is_marked_when_adopted(&self) -> bool {
         match self {

@@ -11,15 +11,15 @@
 //!
 //! An incomplete recovery and an accepted catalog both [cancel](crate::recovery::limits) the earlier hints. But a version that was
 //! replaced may lie between real ones, and would push out the oldest if it returned. So a hint about a replacement stays
-//! [in force](Survey::is_in_force) for as long as the log keeps it, unless the incomplete recovery has rejected it, or the
-//! accepted catalog [disagrees](accepted_replacements).
+//! [in force](Replacement::is_in_force), unless the incomplete recovery has rejected it, or the accepted catalog
+//! [disagrees](accepted_replacements).
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::KeyFindings;
 use crate::base::time::WallTime;
-use crate::catalog::changes::{Change, Entry, Fact, KEPT_FOR, Subject};
+use crate::catalog::changes::{Change, Entry, Fact, Subject};
 use crate::catalog::rebuild::LATE;
 use crate::object::{BlobId, ObjectPath, Version, VersionLabel};
 use crate::recovery::Survey;
@@ -61,6 +61,14 @@ impl Replacement {
     /// The subject that makes later recoveries ignore this hint.
     pub(super) fn rejection(&self, path: &ObjectPath) -> Subject {
         Subject::Rejected { path: path.clone(), version: label_of(self.replaced), by: label_of(self.by) }
+    }
+
+    /// Whether earlier recoveries have left this hint in force. It may still need a confirmation.
+    pub(super) fn is_in_force(&self, findings: &KeyFindings, given_up_until: Option<WallTime>) -> bool {
+        // An accepted catalog gives its own hints the revision of its cancellation.
+        let is_renewed = Some(WallTime::from_millis(self.change.revision)) >= given_up_until;
+        let is_given_up = Some(self.by.written) <= given_up_until && !is_renewed;
+        !is_given_up && !findings.rejections.contains_key(&self.rejection(&findings.path))
     }
 }
 
@@ -140,23 +148,6 @@ const fn label_of(order: WriteOrder) -> VersionLabel {
 }
 
 impl Survey<'_> {
-    /// Whether earlier recoveries have left this hint in force. It may still need a confirmation.
-    pub(super) fn is_in_force(&self, hint: &Replacement, findings: &KeyFindings, bucket: &BucketPlan) -> bool {
-        if findings.rejections.contains_key(&hint.rejection(&findings.path)) {
-            return false;
-        }
-        if bucket.former_limits.cancelled_until() < Some(hint.by.written) {
-            return true;
-        }
-        let logged_at = WallTime::from_millis(hint.change.revision);
-        // An old disk may still have the hint after the log has forgotten its rejection.
-        let may_lack_rejection = logged_at + KEPT_FOR <= self.latest_time();
-        let given_up_until = bucket.former_limits.given_up_until();
-        // A hint with at least the revision of that cancellation was renewed by the accepted catalog.
-        let is_given_up = Some(hint.by.written) <= given_up_until && Some(logged_at) < given_up_until;
-        !may_lack_rejection && !is_given_up
-    }
-
     /// The hints that the recovery follows.
     pub(super) fn trusted_hints(&self, findings: &KeyFindings, bucket: &BucketPlan) -> Hints {
         // An unread part of the log may have a reason to doubt them.

@@ -9,13 +9,13 @@ use crate::base::time::WallTime;
 use crate::catalog::changes::{Change, PeriodEnd, Subject};
 use crate::object::Bucket;
 
-/// Clients wait until all rejections are in the log. There are this many only if the data of many keys was not found.
+/// The limit for all buckets together, because clients wait until the rejections are in the log.
 const MAX_REJECTIONS: usize = 5000;
 
 #[derive(Default)]
 pub(super) struct Rejections {
     subjects: Vec<Subject>,
-    /// The buckets with too many of them. All their hints are cancelled instead.
+    /// The buckets whose rejections did not fit. All their hints are cancelled instead.
     overflowed: BTreeSet<Bucket>,
 }
 

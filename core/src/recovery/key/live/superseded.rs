@@ -122,14 +122,15 @@ impl Planner<'_, '_> {
         self.drop_candidates(earlier_nulls);
     }
 
-    /// Follows the hints about replacements although the log is incomplete, or was so in an earlier recovery. Otherwise a replaced
+    /// Follows the hints about replacements although the log is incomplete, or has a cancellation. Otherwise a replaced
     /// version could return from a disk that has not deleted it, and the limit would then remove the oldest real version.
     ///
     /// A hint may result from a write that was never acknowledged, and that only unread disks have. What such a write has replaced
     /// must stay, so each hint needs a confirmation.
     fn drop_confirmed_replacements(&mut self) {
         let mut hints = self.survey.undoubted_hints(self.findings, None);
-        hints.replacements.retain(|hint| self.survey.is_in_force(hint, self.findings, self.bucket));
+        let given_up_until = self.bucket.former_limits.given_up_until();
+        hints.replacements.retain(|hint| hint.is_in_force(self.findings, given_up_until));
         self.retain_confirmed(&mut hints.replacements);
         // A hint shows that the bucket had no undo window then. So no undo can have brought back what was gone by that time.
         for blob in self.certainly_replaced(&hints) {
@@ -162,7 +163,8 @@ impl Planner<'_, '_> {
             remaining.contains(&hint.replaced) || (may_be_live && !self.confirmed_writes.contains(&hint.by))
         };
         let rejected = self.findings.hints.replacements.iter().filter(is_rejected);
-        rejected.filter(|hint| self.survey.is_in_force(hint, self.findings, self.bucket))
+        let given_up_until = self.bucket.former_limits.given_up_until();
+        rejected.filter(move |hint| hint.is_in_force(self.findings, given_up_until))
     }
 
     /// Follows the hints of an incomplete log about the oldest version, where the known writes have had the same effect.

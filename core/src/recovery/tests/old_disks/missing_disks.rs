@@ -58,7 +58,7 @@ impl Run {
         meanwhile: &[Meanwhile],
     ) {
         let on_old_disk = self.take_with_absent_disk(before, while_away);
-        let expected = self.visible_versions();
+        let expected = self.versions_within_limit();
         // In some buckets, this leaves a hint that the recovery must reject.
         for outcome in [Outcome::Acknowledged, Outcome::Acknowledged, Outcome::Acknowledged, Outcome::Unknown] {
             self.put_other_key(outcome);
@@ -703,7 +703,7 @@ fn a_rejection_reaches_the_log_without_a_checkpoint() {
 }
 
 #[test]
-fn a_hint_on_an_old_disk_stays_rejected_after_the_log_has_forgotten_that() {
+fn a_hint_on_an_old_disk_stays_rejected_after_the_log_has_forgotten_it() {
     let KeptAgainstHint { mut run, kept, earlier_blobs } = KeptAgainstHint::new();
     run.wait_days(31);
     run.take(Step::Remove(0));
@@ -712,6 +712,18 @@ fn a_hint_on_an_old_disk_stays_rejected_after_the_log_has_forgotten_that() {
     run.store.lose_catalog();
     run.store.recover();
     assert!(run.visible_versions().contains(&kept));
+}
+
+#[test]
+fn a_hint_counts_while_the_log_has_it_however_long_a_disk_stays_missing() {
+    let mut run = Run::new();
+    let on_old_disk = run.take_with_absent_disk(&WRITE_NULL_IN_THE_MIDDLE, &REPLACE_NULL);
+    let expected = run.visible_versions();
+    run.take(Step::RecoverWithoutSomeDisks);
+    run.wait_days(31);
+    run.put_other_key(Outcome::Acknowledged);
+
+    assert_eq!(run.recover_with_returned_disk(&on_old_disk), expected);
 }
 
 #[test]
