@@ -132,11 +132,8 @@ impl Subject {
     /// marked because a catalog that may lack objects makes no checkpoint.
     #[must_use]
     pub fn is_marked_when_adopted(&self) -> bool {
-        match self {
-            Self::Removal { blob, .. } => blob.is_placeholder(),
-            Self::Rejected { .. } => true,
-            _ => self.is_setting(),
-        }
+        let is_skipped_number = matches!(self, Self::Removal { blob, .. } if blob.is_placeholder());
+        self.is_setting() || is_skipped_number || matches!(self, Self::Rejected { .. })
     }
 }
 
