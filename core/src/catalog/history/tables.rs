@@ -5,6 +5,7 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::ops::Bound;
 use core::time::Duration;
 
 use super::rows::{BucketId, Clocks, EventQuery, Kept, KeptQuery, Neighbours, Row, Usage};
@@ -102,6 +103,18 @@ pub trait Tables: OutboxTables {
         scan: &Scan,
         at: WallTime,
     ) -> Result<Vec<(Key, VersionRecord)>, Self::Error>;
+
+    /// The highest live version of each of the first `most` keys, in order. A catalog may count keys without versions among these,
+    /// if deleting a bucket counts them too.
+    async fn current_of_first_keys(
+        &mut self,
+        id: &BucketId,
+        most: usize,
+    ) -> Result<Vec<(Key, VersionRecord)>, Self::Error> {
+        let scan = Scan { from: Bound::Included(String::new()), until: None, most };
+        let end_of_time = WallTime::from_millis(u64::MAX);
+        self.present(id, false, &scan, end_of_time).await
+    }
 
     /// Stores an event, with the present [`Clocks::ran`].
     async fn add_event(&mut self, id: &BucketId, event: &Event) -> Result<(), Self::Error>;

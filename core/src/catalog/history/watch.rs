@@ -1,6 +1,6 @@
 //! Turns the outcome of a transaction into events, and keeps or logs the versions that it has displaced.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -14,7 +14,11 @@ use super::tables::Tables;
 use super::window;
 use super::window::setting::{Moment, Window};
 use crate::base::time::WallTime;
-use crate::catalog::interface::{Answer, BucketAnswer, BucketRequest, Commit, Request, VersionAnswer, VersionRequest};
+use crate::catalog::changes::subject::{self, Subject};
+use crate::catalog::interface::{
+    Answer, BucketAnswer, BucketRequest, ChangeLogRequest, Commit, KEYS_CLEARED_AT_A_TIME, Request, VersionAnswer,
+    VersionRequest,
+};
 use crate::catalog::lifecycle::LifecycleRequest;
 use crate::catalog::lock::request::LockRequest;
 use crate::catalog::lock::version::LockChange;
@@ -23,7 +27,7 @@ use crate::catalog::record::{State, VersionRecord};
 use crate::catalog::versioning::VersionRules;
 use crate::object::event::{Cause, Event, EventKind, Source};
 use crate::object::s3_properties::{ACL, TAGGING};
-use crate::object::{Bucket, ObjectPath, Version};
+use crate::object::{Bucket, Key, ObjectPath, Version};
 
 impl Event {
     /// An event about this version, in which the caller has yet to set `sequence`, `has_id` and `origin`.
@@ -143,6 +147,8 @@ pub struct Watch<'a> {
     time: WallTime,
     /// The versions that it may displace or change, as they are before.
     rows: Vec<Row>,
+    /// The removals of the tombstones that a bucket's deletion may clear.
+    clearable: BTreeSet<Subject>,
 }
 
 impl<'a> Watch<'a> {
@@ -159,6 +165,7 @@ impl<'a> Watch<'a> {
     ) -> Result<Self, T::Error> {
         let Some(change) = Change::made_by(request) else { unreachable!("the request has a watched bucket") };
         let mut rows = Vec::new();
+        let mut clearable = BTreeSet::new();
         let time = match change {
             Change::Commit(commit) => {
                 if readers.want_displaced(tables, commit).await? {
@@ -173,6 +180,7 @@ impl<'a> Watch<'a> {
                 readers.next_time(now, &path.key, &rows, last_change)
             }
             Change::Deletion(_) => {
+                clearable = removals_of_first_keys(tables, readers).await?;
                 // A bucket ends after all that has happened in it, even if the clock was set back.
                 let latest =
                     window::latest(tables, &readers.id).await?.max(readers.window.as_ref().map(|window| window.since));
@@ -180,7 +188,14 @@ impl<'a> Watch<'a> {
             }
         };
         let source = if matches!(request, Request::Lifecycle(_)) { Source::Lifecycle } else { Source::Unknown };
-        Ok(Self { readers, change, cause: cause.map_or_else(|| Cause::from_source(source), Arc::clone), time, rows })
+        Ok(Self {
+            readers,
+            change,
+            cause: cause.map_or_else(|| Cause::from_source(source), Arc::clone),
+            time,
+            rows,
+            clearable,
+        })
     }
 
     /// Like [`begin`](Self::begin), for a catalog that has read the tables itself. So it can read for many commits at once.
@@ -188,7 +203,7 @@ impl<'a> Watch<'a> {
     pub fn begin_commit(now: WallTime, readers: &'a Readers, commit: &'a Commit, key: KeyHistory) -> Self {
         let time = readers.next_time(now, &commit.path.key, &key.versions, key.last_change);
         let cause = commit.options.cause.clone().unwrap_or_else(|| Cause::from_source(Source::Unknown));
-        Self { readers, change: Change::Commit(commit), cause, time, rows: key.versions }
+        Self { readers, change: Change::Commit(commit), cause, time, rows: key.versions, clearable: BTreeSet::new() }
     }
 
     /// The earliest time for a new version.
@@ -241,7 +256,12 @@ impl<'a> Watch<'a> {
                     self.keep_displaced(garbage.as_mut_slice(), self.time, &mut additions);
                 }
             }
+            (Change::Deletion(_), Answer::Bucket(BucketAnswer::Shrunk)) => {
+                let remaining = removals_of_first_keys(tables, readers).await?;
+                log_with_checkpoint(tables, self.clearable.difference(&remaining), self.time).await?;
+            }
             (Change::Deletion(_), Answer::Bucket(BucketAnswer::Deleted)) => {
+                additions.marks.extend(self.clearable.iter().cloned());
                 if let Some(window) = readers.window.clone() {
                     let deleted = Some(Moment { time: self.time, ran: tables.clocks().await?.ran });
                     window::store(tables, &readers.settings, &Window { deleted, shorter: None, ..window }).await?;
@@ -295,4 +315,35 @@ impl<'a> Watch<'a> {
             }
         }
     }
+}
+
+/// The subjects about removing the current versions of the keys that a bucket's deletion clears next. Empty without an undo window.
+///
+/// The log's entry about a deleted bucket tells a recovery that all its objects are gone, but an undo revokes that entry. A disk may
+/// still have an object whose tombstone the deletion has cleared, so each of these tombstones needs an entry of its own.
+async fn removals_of_first_keys<T: Tables>(tables: &mut T, readers: &Readers) -> Result<BTreeSet<Subject>, T::Error> {
+    let Some(id) = readers.history() else { return Ok(BTreeSet::new()) };
+    let current = tables.current_of_first_keys(id, KEYS_CLEARED_AT_A_TIME).await?;
+    let removal = |(key, record): (Key, VersionRecord)| Subject::Removal {
+        path: id.path(key),
+        version: record.version,
+        blob: record.blob,
+        written: Some(record.written),
+    };
+    Ok(current.into_iter().map(removal).collect())
+}
+
+/// Leaves these subjects to a checkpoint. A large bucket may have millions, and all clients would wait for them if they were marked.
+async fn log_with_checkpoint<T: Tables>(
+    tables: &mut T,
+    subjects: impl Iterator<Item = &Subject>,
+    time: WallTime,
+) -> Result<(), T::Error> {
+    let revision = time.as_millis();
+    let mut changes: Vec<_> = subjects.map(|subject| subject::Change { subject: subject.clone(), revision }).collect();
+    if !changes.is_empty() {
+        changes.push(subject::Change { subject: Subject::All, revision });
+        tables.ask(&Request::ChangeLog(ChangeLogRequest::Adopt(changes))).await?;
+    }
+    Ok(())
 }

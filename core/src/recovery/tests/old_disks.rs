@@ -221,6 +221,21 @@ fn removals_that_were_given_up_do_not_drop_the_versions_of_an_accepted_catalog()
     run.check_recoveries(&on_old_disk);
 }
 
+#[test]
+fn a_deleted_object_stays_gone_after_its_bucket_was_deleted_and_brought_back() {
+    let deleted_before_window = [Step::Delete, Step::SwitchWindowOn];
+    let deleted_in_window = [Step::SwitchWindowOn, Step::Delete, Step::PassWindow];
+    for while_away in [&deleted_before_window[..], &deleted_in_window] {
+        let mut run = Run::new();
+        let on_old_disk = run.take_with_absent_disk(&[Step::Put], while_away);
+        run.store.logged(Request::Bucket(BucketRequest::Delete { bucket: bucket() }));
+        run.store.collect();
+        let id = run.store.histories().1.remove(0).id;
+        run.store.logged(HistoryRequest::Revive { id, instead: Vec::new() }.into());
+        run.check_recoveries(&on_old_disk);
+    }
+}
+
 fn any_step() -> impl Strategy<Value = Step> {
     prop_oneof![
         6 => Just(Step::Put),

@@ -1,8 +1,13 @@
 //! Buckets that are deleted while clients write to them, or while they contain many deleted objects.
 
+use std::time::Duration;
+
 use futures::future::join_all;
+use lode_core::catalog::changes::Subject;
+use lode_core::catalog::history::HistoryRequest;
 use lode_core::catalog::interface::{
-    Answer, BucketAnswer, BucketRequest, GarbageAnswer, GarbageRequest, RecoveryRequest, Request, VersionAnswer,
+    Answer, BucketAnswer, BucketRequest, ChangeLogRequest, GarbageAnswer, GarbageRequest, RecoveryRequest, Request,
+    VersionAnswer,
 };
 use lode_core::catalog::{KEYS_CLEARED_AT_A_TIME, State};
 use lode_core::object::{Bucket, ObjectPath};
@@ -70,6 +75,33 @@ pub(crate) fn a_large_one_goes_in_steps(handles: Handles<'_>) {
     let garbage = Request::Garbage(GarbageRequest::List { after: None, limit: usize::MAX });
     let Answer::Garbage(GarbageAnswer::Listed(garbage)) = ask(catalog, garbage) else { panic!("garbage") };
     assert_eq!(garbage.len() as u64, keys * 2);
+}
+
+/// Each step logs the tombstones that it has cleared, and no others. Clients wait only for those of the last step.
+pub(crate) fn a_large_one_with_an_undo_window_logs_its_tombstones(handles: Handles<'_>) {
+    let (catalog, bucket) = (&*handles[0], "large".parse::<Bucket>().expect("a bucket"));
+    ask(catalog, Request::Bucket(BucketRequest::Create { bucket: bucket.clone() }));
+    let keys = KEYS_CLEARED_AT_A_TIME + 20;
+    for (number, state) in (0..).zip([object(1), State::Tombstone]) {
+        let write = |key| catalog.execute(commit(&in_bucket(&bucket, key), blob(number + 1, key), state.clone(), &[]));
+        for from in (0..keys as u64).step_by(20) {
+            let answers = smol::block_on(join_all((from..from + 20).map(write)));
+            assert!(answers.iter().all(Result::is_ok), "{answers:?}");
+        }
+    }
+    let length = Duration::from_secs(3600);
+    ask(catalog, HistoryRequest::SetWindow { bucket: bucket.clone(), length, at_once: false }.into());
+    let removals = |only_marked| {
+        let list = ChangeLogRequest::List { only_marked, after: None, limit: 2 * keys };
+        let Answer::ChangeLog(page) = ask(catalog, Request::ChangeLog(list)) else { panic!("a page of changes") };
+        page.changes.iter().filter(|change| matches!(change.subject, Subject::Removal { .. })).count()
+    };
+
+    let delete = Request::Bucket(BucketRequest::Delete { bucket: bucket.clone() });
+    assert_eq!(ask(catalog, delete.clone()), Answer::Bucket(BucketAnswer::Shrunk));
+    assert_eq!((removals(false), removals(true)), (KEYS_CLEARED_AT_A_TIME, 0));
+    assert_eq!(ask(catalog, delete), Answer::Bucket(BucketAnswer::Deleted));
+    assert_eq!((removals(false), removals(true)), (keys, keys - KEYS_CLEARED_AT_A_TIME));
 }
 
 /// The bucket, its versioning and its first delete marker are from a clock that was years ahead.

@@ -135,6 +135,12 @@ fn a_large_bucket_goes_in_steps() {
 
 #[test]
 #[ignore = "needs PostgreSQL"]
+fn a_large_bucket_with_an_undo_window_logs_its_tombstones() {
+    buckets::a_large_one_with_an_undo_window_logs_its_tombstones(&two_handles());
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
 fn garbage_is_forgotten_once() {
     garbage::each_is_forgotten_once(&two_handles(), some_or_all(10, 50));
 }

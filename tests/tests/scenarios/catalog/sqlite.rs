@@ -92,6 +92,11 @@ fn a_large_bucket_goes_in_steps() {
 }
 
 #[test]
+fn a_large_bucket_with_an_undo_window_logs_its_tombstones() {
+    buckets::a_large_one_with_an_undo_window_logs_its_tombstones(&two_handles(&Scratch::new()));
+}
+
+#[test]
 fn garbage_is_forgotten_once() {
     garbage::each_is_forgotten_once(&two_handles(&Scratch::new()), some_or_all(10, 50));
 }

@@ -138,6 +138,12 @@ pub(super) const PRESENT_LIVE: &str = concat!(
      AND coalesce((SELECT created FROM lode.bucket_creations WHERE bucket = $1), 0) = $2 ORDER BY k.key LIMIT $5"
 );
 
+/// The keys are limited first, because a bucket may have very many without versions.
+pub(super) const CURRENT_OF_FIRST_KEYS: &str = "
+    SELECT k.key, v.*, (SELECT properties FROM lode.properties WHERE blob = v.blob)
+    FROM (SELECT id, key FROM lode.keys WHERE bucket = $1 ORDER BY key LIMIT $2) k
+    CROSS JOIN LATERAL (SELECT * FROM lode.versions v WHERE v.key_id = k.id ORDER BY v.version DESC LIMIT 1) v ORDER BY k.key";
+
 pub(super) const EVENTS_OF_KEY: &str = "
     SELECT * FROM lode.history WHERE bucket = $1 AND created = $2 AND key = $3 AND time > $4 AND (time, sequence) < ($5, $6)
     ORDER BY time DESC, sequence DESC LIMIT $7";

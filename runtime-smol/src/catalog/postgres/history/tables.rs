@@ -195,6 +195,15 @@ impl Tables for At<'_> {
         self.select(select.bind(bind::time(at)), |row| Ok((row.text("key")?, row.record()?))).await
     }
 
+    async fn current_of_first_keys(
+        &mut self,
+        id: &BucketId,
+        most: usize,
+    ) -> Result<Vec<(Key, VersionRecord)>, DbError> {
+        let select = sqlx::query(sql::CURRENT_OF_FIRST_KEYS).bind(id.bucket.as_str()).bind(bind::limit(most));
+        self.select(select, |row| Ok((row.text("key")?, row.record()?))).await
+    }
+
     async fn add_event(&mut self, id: &BucketId, event: &Event) -> Result<(), DbError> {
         let events = vec![Recorded { id: id.clone(), event: event.clone() }];
         additions::store(self.session, &Additions { events, ..Additions::default() }).await
