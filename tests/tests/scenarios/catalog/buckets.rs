@@ -97,7 +97,7 @@ pub(crate) fn a_large_one_with_an_undo_window_logs_its_tombstones(handles: Handl
         page.changes.iter().filter(|change| matches!(change.subject, Subject::Removal { .. })).count()
     };
 
-    let delete = Request::Bucket(BucketRequest::Delete { bucket: bucket.clone() });
+    let delete = Request::Bucket(BucketRequest::Delete { bucket });
     assert_eq!(ask(catalog, delete.clone()), Answer::Bucket(BucketAnswer::Shrunk));
     assert_eq!((removals(false), removals(true)), (KEYS_CLEARED_AT_A_TIME, 0));
     assert_eq!(ask(catalog, delete), Answer::Bucket(BucketAnswer::Deleted));
