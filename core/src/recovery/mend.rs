@@ -8,7 +8,7 @@
 //! is one process of an API server, from its start to its end. The ID of each blob names the run that has uploaded it.
 
 mod adopt;
-mod rejections;
+pub(super) mod rejections;
 mod uploads;
 mod writes;
 
@@ -414,7 +414,13 @@ impl Survey<'_> {
         let mut changes = Vec::new();
         for (name, plan) in buckets {
             changes.extend(rejections.changes(name, plan.former_limits.end_of_cancellation(self.latest_time())));
-            changes.extend(self.cancel_limits(plan, plan.wanted.as_ref(), rejections.period_end(name)));
+            let end = rejections.period_end(name);
+            let mut cancellation = self.cancel_limits(plan, plan.wanted.as_ref(), end);
+            if end == PeriodEnd::Changed {
+                // If a clock was ahead, the hints of an accepted catalog have this very revision, and would stay in force.
+                cancellation.iter_mut().for_each(|change| change.revision += 1);
+            }
+            changes.extend(cancellation);
         }
         self.io.adopt(changes, Revision::AsLogged).await
     }

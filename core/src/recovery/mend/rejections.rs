@@ -10,7 +10,7 @@ use crate::catalog::changes::{Change, PeriodEnd, Subject};
 use crate::object::Bucket;
 
 /// The limit for all buckets together, because clients wait until the rejections are in the log.
-const MAX_REJECTIONS: usize = 5000;
+pub(in crate::recovery) const MAX_REJECTIONS: usize = 5000;
 
 #[derive(Default)]
 pub(super) struct Rejections {

@@ -1,6 +1,7 @@
 //! Which hints later recoveries still follow, after an incomplete recovery or an accepted catalog has cancelled the limits.
 
 use super::*;
+use crate::recovery::mend::rejections::MAX_REJECTIONS;
 
 #[test]
 fn a_replaced_version_does_not_push_out_another_when_its_disk_returns_after_an_incomplete_recovery() {
@@ -165,6 +166,36 @@ fn a_hint_on_an_old_disk_stays_rejected_after_the_log_has_forgotten_it() {
     run.store.lose_catalog();
     run.store.recover();
     assert!(run.visible_versions().contains(&kept));
+}
+
+#[test]
+fn too_many_rejections_also_cancel_a_hint_that_was_renewed_while_the_clock_was_ahead() {
+    let mut run = Run::new();
+    run.take_all(&WRITE_NULL_IN_THE_MIDDLE);
+    let null = run.store.versions_of(path()).swap_remove(1);
+    let unacknowledged = run.put_without_label().blob;
+    run.take_all(&[ENABLE, Step::Put]);
+    let true_time = run.store.catalog.lock().unwrap().1;
+    run.wait_days(1);
+    run.store.accept();
+    let ahead = core::mem::replace(&mut run.store.catalog.lock().unwrap().1, true_time);
+    run.store.make_checkpoint();
+
+    // No recovery can confirm these hints, because it finds none of their writes.
+    let unconfirmed_hint = |key| {
+        let subject = format!("replaced photos 1 {ahead} 2 {ahead} 2 {ahead} other-{key}").parse().unwrap();
+        changes::Entry::new(changes::Change { subject, revision: ahead }, changes::Fact::Gone)
+    };
+    let entries = (0..=MAX_REJECTIONS).map(unconfirmed_hint).collect();
+    run.store.put(changes::path(), Batch { series: None, entries }.to_string());
+    run.return_disk(&[null.blob]);
+    run.hide([unacknowledged]);
+    run.take(Step::RecoverWithoutSomeDisks);
+    assert!(run.visible_versions().contains(&null.version));
+
+    run.store.answer(Request::Recovery(RecoveryRequest::HoldParts { hold: false }));
+    run.take_all(&[Step::Remove(0), Step::RecoverWithoutSomeDisks]);
+    assert!(run.visible_versions().contains(&null.version));
 }
 
 #[test]
