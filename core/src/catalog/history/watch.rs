@@ -145,6 +145,8 @@ pub struct Watch<'a> {
     change: Change<'a>,
     cause: Arc<Cause>,
     time: WallTime,
+    /// The catalog's clock, which is behind `time` if it was set back.
+    now: WallTime,
     /// The versions that it may displace or change, as they are before.
     rows: Vec<Row>,
     /// The removals of the tombstones that a bucket's deletion may clear.
@@ -193,6 +195,7 @@ impl<'a> Watch<'a> {
             change,
             cause: cause.map_or_else(|| Cause::from_source(source), Arc::clone),
             time,
+            now,
             rows,
             clearable,
         })
@@ -203,7 +206,15 @@ impl<'a> Watch<'a> {
     pub fn begin_commit(now: WallTime, readers: &'a Readers, commit: &'a Commit, key: KeyHistory) -> Self {
         let time = readers.next_time(now, &commit.path.key, &key.versions, key.last_change);
         let cause = commit.options.cause.clone().unwrap_or_else(|| Cause::from_source(Source::Unknown));
-        Self { readers, change: Change::Commit(commit), cause, time, rows: key.versions, clearable: BTreeSet::new() }
+        Self {
+            readers,
+            change: Change::Commit(commit),
+            cause,
+            time,
+            now,
+            rows: key.versions,
+            clearable: BTreeSet::new(),
+        }
     }
 
     /// The earliest time for a new version.
@@ -258,7 +269,7 @@ impl<'a> Watch<'a> {
             }
             (Change::Deletion(_), Answer::Bucket(BucketAnswer::Shrunk)) => {
                 let remaining = removals_of_first_keys(tables, readers).await?;
-                log_with_checkpoint(tables, self.clearable.difference(&remaining), self.time).await?;
+                log_with_checkpoint(tables, self.clearable.difference(&remaining), self.now).await?;
             }
             (Change::Deletion(_), Answer::Bucket(BucketAnswer::Deleted)) => {
                 additions.marks.extend(self.clearable.iter().cloned());
@@ -334,12 +345,14 @@ async fn removals_of_first_keys<T: Tables>(tables: &mut T, readers: &Readers) ->
 }
 
 /// Leaves these subjects to a checkpoint. A large bucket may have millions, and all clients would wait for them if they were marked.
+///
+/// Like a mark, they get the time of the clock. With a later one, they would deny what an undo brings back in the meantime.
 async fn log_with_checkpoint<T: Tables>(
     tables: &mut T,
     subjects: impl Iterator<Item = &Subject>,
-    time: WallTime,
+    now: WallTime,
 ) -> Result<(), T::Error> {
-    let revision = time.as_millis();
+    let revision = now.as_millis();
     let mut changes: Vec<_> = subjects.map(|subject| subject::Change { subject: subject.clone(), revision }).collect();
     if !changes.is_empty() {
         changes.push(subject::Change { subject: Subject::All, revision });

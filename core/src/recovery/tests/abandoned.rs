@@ -145,7 +145,7 @@ impl Store {
     }
 
     fn make_checkpoint_with(&self, is_kept: impl Fn(&changes::Entry) -> bool) {
-        let mut page = self.fetch(query::all_changes(None, PAGE));
+        let mut page = self.fetch(query::all_changes(None, usize::MAX));
         page.changes.retain(|change| change.subject != Subject::All);
         let mut entries = at_once(changes::entries_of(&page, &Io::new(self))).unwrap();
         entries.retain(is_kept);

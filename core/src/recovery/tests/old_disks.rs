@@ -8,7 +8,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::catalog::history::{HistoryRequest, MAX_TICK};
-use crate::catalog::interface::GarbageRequest;
+use crate::catalog::interface::{GarbageRequest, KEYS_CLEARED_AT_A_TIME};
 use crate::catalog::lock::{self, BucketLock};
 use crate::object::Retention;
 
@@ -234,6 +234,38 @@ fn a_deleted_object_stays_gone_after_its_bucket_was_deleted_and_brought_back() {
         run.store.logged(HistoryRequest::Revive { id, instead: Vec::new() }.into());
         run.check_recoveries(&on_old_disk);
     }
+}
+
+#[test]
+fn an_object_survives_that_returns_with_a_large_bucket_after_the_clock_was_set_back() {
+    let mut run = Run::new();
+    let other = |number: usize| ObjectPath { bucket: bucket(), key: alloc::format!("other-{number}").parse().unwrap() };
+    let write_and_delete = |store: &Store, number| {
+        store.put(other(number), "body".into());
+        store.delete(other(number));
+    };
+    (0..KEYS_CLEARED_AT_A_TIME).for_each(|number| write_and_delete(&run.store, number));
+    run.take_all(&[Step::SwitchWindowOn, Step::Put]);
+    let (before_deletion, histories) = run.store.histories();
+    run.take(Step::Delete);
+    let true_time = run.store.catalog.lock().unwrap().1;
+    run.wait_days(1);
+    write_and_delete(&run.store, 0);
+    run.store.catalog.lock().unwrap().1 = true_time;
+
+    let delete_bucket = Request::Bucket(BucketRequest::Delete { bucket: bucket() });
+    assert_eq!(run.store.answer(delete_bucket.clone()), Answer::Bucket(BucketAnswer::Shrunk));
+    run.store.logged(delete_bucket);
+    run.store.collect();
+    run.store.make_checkpoint();
+    run.store.logged(HistoryRequest::Revive { id: histories[0].id.clone(), instead: Vec::new() }.into());
+    run.store.undo(before_deletion, None);
+    assert_eq!(run.visible_versions(), [Version::FIRST]);
+    run.wait_days(2);
+    run.store.lose_catalog();
+    run.store.recover();
+
+    assert_eq!(run.visible_versions(), [Version::FIRST]);
 }
 
 fn any_step() -> impl Strategy<Value = Step> {
