@@ -51,6 +51,18 @@ fn a_subject_that_changes_while_its_entry_is_stored_stays_marked() {
     assert_eq!((listed(&mut catalog, true), listed(&mut catalog, false)), (Vec::new(), second));
 }
 
+#[test]
+fn a_checkpoint_does_not_forget_a_request_that_came_after_it_had_begun() {
+    let mut catalog = Catalog::new();
+    let request = Change { subject: Subject::All, revision: MIGRATED };
+    let ask_for_checkpoint = Request::ChangeLog(ChangeLogRequest::Adopt(alloc::vec![request]));
+    catalog.execute(WallTime::EPOCH, &ask_for_checkpoint);
+    let at_beginning = listed(&mut catalog, false);
+    catalog.execute(WallTime::EPOCH, &ask_for_checkpoint);
+    catalog.execute(WallTime::EPOCH, &Request::ChangeLog(ChangeLogRequest::Forget(at_beginning)));
+    assert_eq!(listed(&mut catalog, false).len(), 1);
+}
+
 proptest! {
     #[test]
     fn any_key_stays_text_in_a_batch(key in "[ a|\"\\\\\n\r\u{1e}é/]{1,12}", number in 1..u64::from(u32::MAX)) {

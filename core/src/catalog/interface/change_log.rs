@@ -20,5 +20,7 @@ pub enum ChangeLogRequest {
     /// Raises subjects to at least these revisions, and marks [some of them](Subject::is_marked_when_adopted). No subject may
     /// occur twice.
     /// A recovery uses this for the revisions that it has found in the log. Unknown subjects are added.
+    ///
+    /// The revision of [`Subject::All`] rises each time. Otherwise a checkpoint that had already begun would forget the new request.
     Adopt(Vec<Change>),
 }

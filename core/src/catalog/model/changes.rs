@@ -75,7 +75,8 @@ impl Changes {
     /// Raises the subject's revision to one that was found in the change log. Some subjects are also marked.
     fn adopt(&mut self, found: &Change) {
         let row = self.row_or_unmarked(found.subject.clone());
-        row.change.revision = row.change.revision.max(found.revision);
+        let least = row.change.revision + u64::from(found.subject == Subject::All);
+        row.change.revision = least.max(found.revision);
         row.is_marked |= found.subject.is_marked_when_adopted();
     }
 }

@@ -19,12 +19,14 @@ use super::session::Session;
 use super::whereabouts::{self, Sought};
 use super::{additions, bind, bucket, read};
 
+/// Each request for a checkpoint raises its revision.
 const ADOPT: &str = "
     INSERT INTO lode.changes AS c (subject, revision, is_marked)
     SELECT * FROM unnest($1::text[], $2::bigint[], $3::boolean[]) AS given (subject, revision, is_marked)
     ORDER BY subject COLLATE \"C\"
     ON CONFLICT (subject) DO UPDATE
-    SET revision = greatest(c.revision, excluded.revision), is_marked = c.is_marked OR excluded.is_marked";
+    SET revision = greatest(c.revision + (c.subject = 'all subjects')::int, excluded.revision),
+        is_marked = c.is_marked OR excluded.is_marked";
 
 /// The SELECT does not see the rows that are being added. Their revision is the present time.
 const VOID: &str = "

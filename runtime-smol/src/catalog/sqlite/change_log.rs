@@ -19,9 +19,11 @@ const MARK: &str = "
     INSERT INTO changes (subject, revision, is_marked) VALUES (?1, ?2, 1)
     ON CONFLICT DO UPDATE SET revision = max(revision + 1, excluded.revision), is_marked = 1";
 
+/// Each request for a checkpoint raises its revision.
 const ADOPT: &str = "
     INSERT INTO changes (subject, revision, is_marked) VALUES (?1, ?2, ?3)
-    ON CONFLICT DO UPDATE SET revision = max(revision, excluded.revision), is_marked = is_marked OR ?3";
+    ON CONFLICT DO UPDATE
+    SET revision = max(revision + (subject = 'all subjects'), excluded.revision), is_marked = is_marked OR ?3";
 
 const LIST: &str = "SELECT subject, revision FROM changes WHERE subject > ?1 ORDER BY subject LIMIT ?2";
 

@@ -167,6 +167,12 @@ fn it_knows_what_it_lacks() {
 
 #[test]
 #[ignore = "needs PostgreSQL"]
+fn it_keeps_a_second_request_for_a_checkpoint() {
+    setback::keeps_a_second_request_for_a_checkpoint(&open(&Postgres::shared().database()));
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
 fn what_was_told_outlives_kills() {
     if let Some(place) = crashes::place_of_the_child() {
         return crashes::write_until_killed(&open(&place));

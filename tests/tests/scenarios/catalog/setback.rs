@@ -50,6 +50,25 @@ pub(crate) fn names_void_blobs(catalog: &dyn Catalog) {
     assert_eq!(subjects, [1, 3].map(|number| Subject::Void(ids(number))));
 }
 
+/// A checkpoint ends by forgetting the request that it has read at its beginning. A later request must outlast that.
+pub(crate) fn keeps_a_second_request_for_a_checkpoint(catalog: &dyn Catalog) {
+    let change_log = |request| ask(catalog, Request::ChangeLog(request));
+    let ask_for_checkpoint =
+        || change_log(ChangeLogRequest::Adopt(vec![Change { subject: Subject::All, revision: 1 }]));
+    let requests = || {
+        let list = ChangeLogRequest::List { only_marked: false, after: None, limit: 9 };
+        let Answer::ChangeLog(page) = change_log(list) else { panic!("a page of changes") };
+        Vec::from_iter(page.changes.into_iter().filter(|change| change.subject == Subject::All))
+    };
+    ask_for_checkpoint();
+    let at_beginning = requests();
+    ask_for_checkpoint();
+    change_log(ChangeLogRequest::Forget(at_beginning));
+    assert_eq!(requests().len(), 1);
+    change_log(ChangeLogRequest::Forget(requests()));
+    assert_eq!(requests(), []);
+}
+
 fn version(number: u64) -> Version {
     Version::new(number).expect("a version")
 }

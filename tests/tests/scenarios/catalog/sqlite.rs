@@ -120,6 +120,12 @@ fn it_knows_what_it_lacks() {
 }
 
 #[test]
+fn it_keeps_a_second_request_for_a_checkpoint() {
+    let folder = Scratch::new();
+    setback::keeps_a_second_request_for_a_checkpoint(&open(&folder.join("one")));
+}
+
+#[test]
 fn what_was_told_outlives_kills() {
     if let Some(place) = crashes::place_of_the_child() {
         return crashes::write_until_killed(&open(Path::new(&place)));
