@@ -3,9 +3,10 @@
 import json
 import os
 import shutil
+import sqlite3
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import closing, suppress
 
 from accidents import SIX, Accidents
 from botocore.exceptions import ClientError
@@ -113,6 +114,34 @@ class Disasters(Accidents):
         self.assertEqual(self.undo("photos", then)["plan"]["examples"]["public"], ["old"])
         self.assertEqual(self.keys("photos"), ["old"])
         self.assertEqual(json.loads(self.s3.get_bucket_policy(Bucket="photos")["Policy"])["Statement"], [denial])
+
+    def test_an_old_disk_brings_no_deleted_object_into_a_large_bucket_that_was_just_brought_back(self) -> None:
+        self.start("d{1...2}", *QUICK)
+        self.s3.create_bucket(Bucket="many")
+        known = {"AWS_ACCESS_KEY_ID": ROOT[0], "AWS_SECRET_ACCESS_KEY": ROOT[1]}
+        write = ["bench", "put", "--s3", f"{self.store.url}/many", "-n", 1100, "-k", 1100, "--choose=in-turn", "--prefix=k", "--keep"]
+        self.lode(*write, "--size=100", variables=known)
+        self.store.stop()
+        second_disk = self.store.folder / "d2"
+        old_disk = shutil.copytree(second_disk, scratch() / "old")
+        self.store.start()
+        self.wipe("many")
+        self.lode("bucket", "set", "many", "--undo", "1h")
+        self.put("many", "kept")
+        then = self.moment()
+        self.wipe("many")
+        self.s3.delete_bucket(Bucket="many")
+        self.undo("many", then)
+        with closing(sqlite3.connect(f"file:{self.catalog()}?mode=ro", uri=True)) as catalog:
+            until("the tombstones are collected", lambda: not catalog.execute("SELECT 1 FROM garbage").fetchall())
+
+        self.store.kill()
+        shutil.rmtree(second_disk)
+        shutil.move(old_disk, second_disk)
+        for catalog in self.store.folder.glob("*/lode.sys/catalog"):
+            shutil.rmtree(catalog)
+        self.store.start()
+        self.assertEqual(self.keys("many"), ["kept"])
 
     def test_a_window_takes_a_hundred_purged_prefixes(self) -> None:
         self.start("disk")

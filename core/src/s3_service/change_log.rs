@@ -7,6 +7,7 @@
 //! Only one task of a server writes at a time, and it does so for all that are waiting. So a busy server stores few batches.
 
 mod reencryption;
+mod revival;
 #[cfg(test)]
 mod tests;
 
@@ -238,12 +239,16 @@ impl Service {
             has_old = oldest.written + MAX_BATCH_AGE <= self.host.time_of_day();
             before = Some(oldest.version);
         }
-        let first = self.query_directly(query::all_changes(None, 1)).await?;
-        // The catalog requests a checkpoint with the special subject `All`.
-        let is_requested = first.changes.iter().any(|change| change.subject == Subject::All);
+        let is_requested = self.is_checkpoint_requested().await?;
         let has_many = count > self.config.spare_batches + bytes / FULL_BATCH_BYTES;
         let is_due = is_requested || has_old || has_many || (has_future && self.has_expired_limit().await?);
         if is_due { self.checkpoint(last).await } else { Ok(()) }
+    }
+
+    /// The catalog requests a checkpoint with the special subject `All`.
+    async fn is_checkpoint_requested(&self) -> Result<bool, S3Error> {
+        let first = self.query_directly(query::all_changes(None, 1)).await?;
+        Ok(first.changes.iter().any(|change| change.subject == Subject::All))
     }
 
     /// Whether a checkpoint would forget a [period](changes::LimitPeriod). If the clock was set back, that must happen soon.

@@ -9,11 +9,11 @@ use super::context::UpkeepContext;
 use super::state::LogBacklog;
 use super::task::CatalogOutcome;
 use crate::base::time::WallTime;
-use crate::catalog::changes::{self, Change, Subject};
+use crate::catalog::changes::{Change, Subject};
 use crate::catalog::interface::{Answer, ChangeLogRequest, Request};
 use crate::catalog::uploads::OfUpload;
 use crate::catalog::uploads::id::UploadId;
-use crate::object::{BlobId, Bucket, ObjectPath, Version};
+use crate::object::{BlobId, Bucket, ObjectPath};
 
 /// How many marks one request lists.
 const PAGE: usize = 500;
@@ -31,9 +31,8 @@ pub(super) const fn of_buckets() -> Request {
 
 /// Lists the marks of removals, uploads and versions. It skips those of kept versions, of which there can be very many.
 pub(super) fn of_keys() -> Request {
-    let blob = BlobId::from_bytes([0; 16]);
-    let before_all = Subject::Removal { path: changes::path(), version: Version::FIRST, blob, written: None };
-    Request::ChangeLog(ChangeLogRequest::List { only_marked: true, after: Some(before_all), limit: PAGE })
+    let after = Some(Subject::before_removals());
+    Request::ChangeLog(ChangeLogRequest::List { only_marked: true, after, limit: PAGE })
 }
 
 /// Whether the log may need the very space that a removal frees.

@@ -195,6 +195,7 @@ impl Admin<'_> {
         if window.deleted.is_none() {
             return Ok(());
         }
+        self.service.log_before_revival(&id.bucket).await?;
         let revived = self.ask_history(history::revive(id.clone(), changed_settings(settings))).await;
         self.service.forget_settings(&id.bucket);
         revived
