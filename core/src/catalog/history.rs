@@ -117,7 +117,7 @@ pub async fn answer<T: Tables>(tables: &mut T, now: WallTime, request: &Request)
         HistoryRequest::Undo(undo) => undo::page(tables, now, undo).await?,
         HistoryRequest::Tick { ran } => expiry::tick(tables, *ran).await?,
         HistoryRequest::Expire { id } => expiry::expire(tables, now, id).await?,
-        HistoryRequest::Purge { id, prefix, until } => expiry::purge(tables, id, prefix, *until).await?,
+        HistoryRequest::Purge { id, prefix, until } => expiry::purge(tables, now, id, prefix, *until).await?,
         HistoryRequest::Locate { id, key, label } => {
             HistoryAnswer::Whereabouts(moves::locate(tables, id, key, *label).await?.map(Box::new))
         }

@@ -12,7 +12,7 @@ use async_io::Timer;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::NewVersion;
 use lode_core::base::checksum::Checksum;
-use lode_core::catalog::changes::{Change, MIGRATED, Subject};
+use lode_core::catalog::changes::{Change, Subject};
 use lode_core::catalog::interface::{BucketRequest, ChangeLogRequest, Request};
 use lode_core::catalog::settings_copy::{self, SecretWatch, Series};
 use lode_core::catalog::stale::{CatalogStatus, Reading};
@@ -24,7 +24,7 @@ use lode_core::s3_service::{Service, Source};
 
 use super::node::Node;
 use super::versions::{CopiesBody, StoredBody, store};
-use crate::base::clock::within;
+use crate::base::clock::{time_of_day, within};
 use crate::catalog::Catalog;
 use crate::catalog::settings::{SealingKey, Secret, Settings, SettingsError, known_copy};
 use crate::node::engine::Engine;
@@ -203,7 +203,8 @@ impl<'a> Copier<'a> {
         }
         // Without a change of ours, the secret may be a new one. A checkpoint removes what the old one can decrypt.
         if !self.owes_copy && self.has_users().await? {
-            let wish = ChangeLogRequest::Adopt(vec![Change { subject: Subject::All, revision: MIGRATED }]);
+            let wish =
+                ChangeLogRequest::Adopt(vec![Change { subject: Subject::All, revision: time_of_day().as_millis() }]);
             catalog.execute(Request::ChangeLog(wish)).await.map_err(SettingsError::from)?;
         }
         let (declared_bytes, conditions) = (Some(sealed.len() as u64), unchanged(known.as_ref()));

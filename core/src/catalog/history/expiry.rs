@@ -12,7 +12,7 @@ use super::tables::Tables;
 use super::window;
 use super::window::setting::{Moment, Window};
 use crate::base::time::WallTime;
-use crate::catalog::changes::subject::{Change, MIGRATED, Subject};
+use crate::catalog::changes::subject::{Change, Subject};
 use crate::catalog::interface::{ChangeLogRequest, Request};
 use crate::catalog::record::HeldBlob;
 use crate::catalog::settings::BucketSettings;
@@ -133,6 +133,7 @@ async fn last_before<T: Tables>(
 /// records the purge, so that no view or undo relies on what is gone.
 pub(super) async fn purge<T: Tables>(
     tables: &mut T,
+    now: WallTime,
     id: &BucketId,
     prefix: &str,
     until: WallTime,
@@ -151,7 +152,7 @@ pub(super) async fn purge<T: Tables>(
         window::store(tables, &settings, &window).await?;
     }
     // The change log has the metadata of these versions until its next checkpoint, so this asks for one.
-    let checkpoint = Change { subject: Subject::All, revision: MIGRATED };
+    let checkpoint = Change { subject: Subject::All, revision: now.as_millis() };
     tables.ask(&Request::ChangeLog(ChangeLogRequest::Adopt(alloc::vec![checkpoint]))).await?;
     drop_some(tables, id, prefix, until).await
 }

@@ -22,5 +22,6 @@ pub enum ChangeLogRequest {
     /// A recovery uses this for the revisions that it has found in the log. Unknown subjects are added.
     ///
     /// The revision of [`Subject::All`] rises each time. Otherwise a checkpoint that had already begun would forget the new request.
+    /// While API servers run, give it the present time: two checkpoints may have read a revision that is then used again.
     Adopt(Vec<Change>),
 }

@@ -309,6 +309,21 @@ fn an_undo_does_not_delete_an_object_whose_past_was_purged() {
 }
 
 #[test]
+fn a_slow_checkpoint_does_not_forget_the_request_of_a_later_purge() {
+    let store = Store::with_window(DAY);
+    let (until, all) = store.histories();
+    let purge = || store.answer(HistoryRequest::Purge { id: all[0].id.clone(), prefix: String::new(), until }.into());
+    let first_subject = || store.fetch(query::all_changes(None, 1)).changes;
+    purge();
+    let read_by_two_servers = first_subject();
+    let end_checkpoint = interface::Request::ChangeLog(ChangeLogRequest::Forget(read_by_two_servers));
+    store.answer(end_checkpoint.clone());
+    purge();
+    store.answer(end_checkpoint);
+    assert_eq!(first_subject()[0].subject, Subject::All);
+}
+
+#[test]
 fn dropped_versions_do_not_fill_the_time_between_a_deletion_and_the_next_write() {
     let store = Store::with_window(DAY);
     store.put(path(), "1".into());
