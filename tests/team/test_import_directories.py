@@ -34,7 +34,9 @@ class DirectoriesCase(TestCase):
         return self.store.lode("import", *words, "--yes", status=status, variables=KMS)
 
     def differing(self, *words: str | Path) -> dict[str, str]:
-        lines = [json.loads(line) for line in self.run_import(*words, "--json", status=1).splitlines()]
+        # An import that takes more than two seconds also reports its progress, on standard error.
+        output = self.run_import(*words, "--json", status=1)
+        lines = [json.loads(line) for line in output.splitlines() if line.startswith("{")]
         return {line["key"]: line["kind"] for line in lines if line.get("stage") == "report"}
 
     def keys(self, bucket: str) -> list[str]:
