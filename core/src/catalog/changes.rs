@@ -56,7 +56,7 @@ pub use self::subject::{Change, ChangePage, KEPT_FOR, Subject};
 pub(crate) use self::watched::Target;
 pub use self::watched::Watched;
 pub use crate::compat::catalog::ChangeRequest;
-use crate::object::{LOG_KEY, NOTES, ObjectPath};
+use crate::object::{BlobId, LOG_KEY, NOTES, ObjectPath, Version};
 
 /// The text is not part of a change log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -70,4 +70,9 @@ pub struct ParseChangeError;
 pub fn path() -> ObjectPath {
     let (Ok(bucket), Ok(key)) = (NOTES.parse(), LOG_KEY.parse()) else { unreachable!("both names are valid") };
     ObjectPath { bucket, key }
+}
+
+/// A listing that begins after this subject begins with the [removals](Subject::Removal).
+pub(crate) fn before_removals() -> Subject {
+    Subject::Removal { path: path(), version: Version::FIRST, blob: BlobId::from_bytes([0; 16]), written: None }
 }

@@ -9,7 +9,7 @@ use super::context::UpkeepContext;
 use super::state::LogBacklog;
 use super::task::CatalogOutcome;
 use crate::base::time::WallTime;
-use crate::catalog::changes::{Change, Subject};
+use crate::catalog::changes::{self, Change, Subject};
 use crate::catalog::interface::{Answer, ChangeLogRequest, Request};
 use crate::catalog::uploads::OfUpload;
 use crate::catalog::uploads::id::UploadId;
@@ -31,7 +31,7 @@ pub(super) const fn of_buckets() -> Request {
 
 /// Lists the marks of removals, uploads and versions. It skips those of kept versions, of which there can be very many.
 pub(super) fn of_keys() -> Request {
-    let after = Some(Subject::before_removals());
+    let after = Some(changes::before_removals());
     Request::ChangeLog(ChangeLogRequest::List { only_marked: true, after, limit: PAGE })
 }
 

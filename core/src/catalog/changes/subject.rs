@@ -111,11 +111,6 @@ impl Subject {
         Self::Replaced { path, version: lowest, by: lowest, oldest: lowest }
     }
 
-    /// A listing that begins after this subject begins with the [removals](Self::Removal).
-    pub(crate) fn before_removals() -> Self {
-        Self::Removal { path: super::path(), version: Version::FIRST, blob: BlobId::from_bytes([0; 16]), written: None }
-    }
-
     /// A catalog marks one of these two subjects whenever this bucket gets a limit of old versions.
     #[must_use]
     #[doc(hidden)]

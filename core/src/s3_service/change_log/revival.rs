@@ -4,7 +4,7 @@
 //! log then needs the removal of each tombstone that the deletion has cleared. A large bucket leaves most of these to a checkpoint.
 
 use super::{CLIENT_TIMEOUT, PAGE, all_subjects};
-use crate::catalog::changes::{Change, Subject};
+use crate::catalog::changes::{self, Change, Subject};
 use crate::object::Bucket;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3_service::Service;
@@ -31,7 +31,7 @@ impl Service {
         let is_in_bucket =
             |change: &Change| matches!(&change.subject, Subject::Removal { path, .. } if path.bucket == *bucket);
         // Removals sort by their blobs, so those of all buckets are listed.
-        let mut after = Some(Subject::before_removals());
+        let mut after = Some(changes::before_removals());
         while after.is_some() {
             let mut page = self.query_directly(all_subjects(after)).await?;
             after = page.changes.get(PAGE - 1).map(|last| last.subject.clone()).filter(is_removal);
