@@ -346,7 +346,8 @@ async fn removals_of_first_keys<T: Tables>(tables: &mut T, readers: &Readers) ->
 
 /// Leaves these subjects to a checkpoint. A large bucket may have millions, and all clients would wait for them if they were marked.
 ///
-/// Like a mark, they get the time of the clock. With a later one, they would deny what an undo brings back in the meantime.
+/// Their revision is the present time, like that of a mark. If it were in the future, a recovery would drop the objects that an undo
+/// has brought back before then.
 async fn log_with_checkpoint<T: Tables>(
     tables: &mut T,
     subjects: impl Iterator<Item = &Subject>,

@@ -22,6 +22,7 @@ pub enum ChangeLogRequest {
     /// A recovery uses this for the revisions that it has found in the log. Unknown subjects are added.
     ///
     /// The revision of [`Subject::All`] rises each time. Otherwise a checkpoint that had already begun would forget the new request.
-    /// While API servers run, give it the present time: two checkpoints may have read a revision that is then used again.
+    /// While API servers run, request a checkpoint with the present time as the revision. With a constant, a new request could
+    /// look like an earlier one that one server has finished and another is still working on.
     Adopt(Vec<Change>),
 }

@@ -10,7 +10,7 @@ use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3_service::Service;
 
 const NOT_READY: &str = "The bucket cannot be brought back yet, because its deletion is still being written to the change \
-     log. That takes a few minutes, but cannot finish while the catalog lacks the objects of missing disks. Try again later, or \
+     log. That happens in the background, but not while the catalog lacks the objects of missing disks. Try again later, or \
      restore the objects into another bucket with `lode undo --into BUCKET`.";
 
 impl Service {
