@@ -77,42 +77,53 @@ fn kill_and_replace(store: &OneMachine, disks: &mut Vec<Ext4>, progress: &Progre
     await_full_protection(store);
 }
 
-#[test]
-#[ignore = "takes minutes: tests/run --all"]
-fn each_of_six_disks_dies_in_turn_and_clients_notice_nothing() {
-    survives(|store, disks, progress| {
-        for at in 0..disks.len() {
-            kill_and_replace(store, disks, progress, &[at]);
-        }
-    });
-}
+/// These tests limit how long a request and the filling of a new disk may take, so they need the machine for themselves.
+/// `tests/run` finds them by the name of this module.
+///
+/// A copy check that overlaps the repairs cannot confirm that a disk is filled, and the next check waits ten times as long as that
+/// one took. Beside other tests, this pause alone can exceed the limit.
+mod alone {
+    use lode_tests::verdict::Judged as _;
 
-#[test]
-#[ignore = "takes minutes: tests/run --all"]
-fn each_of_six_disks_freezes_in_turn_and_clients_notice_nothing() {
-    survives(|store, disks, progress| {
-        for (at, disk) in disks.iter().enumerate() {
-            disk.freeze();
-            let named = format!("d{} does not respond", at + 1);
-            store.await_verdict(&named, |all| {
-                all.iter().any(|finding| finding["summary"].to_string().contains(&named)).then_some(())
-            });
-            await_members_without(store, &[at]);
-            progress.await_changes();
-            disk.thaw();
-            await_full_protection(store);
-        }
-    });
-}
+    use super::{await_full_protection, await_members, await_members_without, kill_and_replace, survives};
 
-#[test]
-#[ignore = "takes minutes: tests/run --all"]
-fn two_members_die_together_and_clients_notice_nothing() {
-    survives(|store, disks, progress| {
-        for survivor in 0..3 {
-            let mut dead = await_members(store, 3);
-            dead.remove(survivor);
-            kill_and_replace(store, disks, progress, &dead);
-        }
-    });
+    #[test]
+    #[ignore = "takes minutes: tests/run --all"]
+    fn each_of_six_disks_dies_in_turn_and_clients_notice_nothing() {
+        survives(|store, disks, progress| {
+            for at in 0..disks.len() {
+                kill_and_replace(store, disks, progress, &[at]);
+            }
+        });
+    }
+
+    #[test]
+    #[ignore = "takes minutes: tests/run --all"]
+    fn each_of_six_disks_freezes_in_turn_and_clients_notice_nothing() {
+        survives(|store, disks, progress| {
+            for (at, disk) in disks.iter().enumerate() {
+                disk.freeze();
+                let named = format!("d{} does not respond", at + 1);
+                store.await_verdict(&named, |all| {
+                    all.iter().any(|finding| finding["summary"].to_string().contains(&named)).then_some(())
+                });
+                await_members_without(store, &[at]);
+                progress.await_changes();
+                disk.thaw();
+                await_full_protection(store);
+            }
+        });
+    }
+
+    #[test]
+    #[ignore = "takes minutes: tests/run --all"]
+    fn two_members_die_together_and_clients_notice_nothing() {
+        survives(|store, disks, progress| {
+            for survivor in 0..3 {
+                let mut dead = await_members(store, 3);
+                dead.remove(survivor);
+                kill_and_replace(store, disks, progress, &dead);
+            }
+        });
+    }
 }
