@@ -18,6 +18,6 @@ class Web(TerminalTest):
         self.start_store()
         self.type(*steps(PAGE, "Share an object with a presigned URL"))
         rule, preflight = steps(PAGE, "Allow cross-origin requests")
-        self.assertNotIn("access-control-allow-origin", self.type(preflight.commands))
+        self.assertNotIn("Access-Control-Allow-Origin", self.type(preflight.commands))
         self.type(rule)
         self.retry(preflight)

@@ -26,6 +26,7 @@ mod request_error;
 mod respond_error;
 mod response;
 mod session;
+mod spelling;
 mod target;
 #[cfg(test)]
 mod tests;

@@ -37,6 +37,8 @@ fn objects_are_written_listed_and_deleted() {
     let s3 = store.s3_client();
     let written = s3.put("/photos/2026/caf%C3%A9%20au%20lait", b"abc").expect(200);
     assert_eq!(written.header("ETag"), Some("\"900150983cd24fb0d6963f7d28e17f72\""), "the MD5 of the body");
+    let raw_head = String::from_utf8_lossy(&written.head.raw);
+    assert!(raw_head.contains("\r\nETag: \""), "some clients need Amazon's spelling: {raw_head}");
     let _ = s3.put("/photos/cover", b"first").expect(200);
     let _ = s3.put("/photos/cover", b"second").expect(200);
     assert_eq!(s3.get("/photos/cover").expect(200).text(), "second");

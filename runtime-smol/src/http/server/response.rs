@@ -10,6 +10,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use http_types::StatusCode;
 
 use super::answered::ErrorSaid;
+use super::spelling;
 use crate::http::characters::{is_text_value, is_token, is_value};
 
 /// The status and headers of an answer. The server itself adds the date and the headers for the length of the body and
@@ -18,7 +19,7 @@ use crate::http::characters::{is_text_value, is_token, is_value};
 #[derive(Debug, Clone)]
 pub struct ResponseHead {
     status: StatusCode,
-    /// The header lines in their final form.
+    /// The header lines, with names in lower case.
     lines: String,
     close: bool,
     is_sent_as_ok: bool,
@@ -206,30 +207,34 @@ impl ResponseHead {
         let status = if self.is_sent_as_ok { StatusCode::Ok } else { self.status };
         head.extend(["HTTP/1.1 ", &u16::from(status).to_string(), " ", status.canonical_reason(), "\r\n"]);
         match afterwards {
-            Afterwards::Closes => head.push_str("connection: close\r\n"),
+            Afterwards::Closes => head.push_str("Connection: close\r\n"),
             Afterwards::StaysOpen { idle_secs: 0 } => {}
             // `Connection` must list each header that is about the connection itself (RFC 9110 §7.6.1).
             Afterwards::StaysOpen { idle_secs } => {
-                head.extend(["connection: keep-alive\r\nkeep-alive: timeout=", &idle_secs.to_string(), "\r\n"]);
+                head.extend(["Connection: keep-alive\r\nKeep-Alive: timeout=", &idle_secs.to_string(), "\r\n"]);
             }
         }
         if self.status == StatusCode::UpgradeRequired {
             // The answer must say to what (RFC 9110 §15.5.22).
-            head.push_str("connection: upgrade\r\nupgrade: TLS/1.3, HTTP/1.1\r\n");
+            head.push_str("Connection: upgrade\r\nUpgrade: TLS/1.3, HTTP/1.1\r\n");
         }
         match announced {
-            Announced::Length(bytes) => head.extend(["content-length: ", &bytes.to_string(), "\r\n"]),
-            Announced::Chunked => head.push_str("transfer-encoding: chunked\r\n"),
+            Announced::Length(bytes) => head.extend(["Content-Length: ", &bytes.to_string(), "\r\n"]),
+            Announced::Chunked => head.push_str("Transfer-Encoding: chunked\r\n"),
             Announced::Nothing => {}
         }
-        head.push_str("date: ");
+        head.push_str("Date: ");
         push_date(&mut head);
-        head.extend(["\r\n", &self.lines, "\r\n"]);
+        head.push_str("\r\n");
+        for (name, value) in self.lines.split_terminator('\n').filter_map(|line| line.split_once(':')) {
+            spelling::push_name(&mut head, name);
+            head.extend([":", value, "\n"]);
+        }
+        head.push_str("\r\n");
         Ok(head.into_bytes())
     }
 }
 
-/// Appends a header name. We send all names in lower case.
 fn push_in_lower_case(text: &mut String, name: &str) {
     let from = text.len();
     text.push_str(name);
@@ -278,37 +283,37 @@ mod tests {
     fn encode(head: ResponseHead, announced: Announced, afterwards: Afterwards) -> String {
         let bytes = head.encode(announced, afterwards).unwrap();
         let text = String::from_utf8(bytes).unwrap();
-        assert!(text.contains("\r\ndate: ") && text.ends_with("\r\n\r\n"), "{text}");
-        text.lines().filter(|line| !line.starts_with("date: ")).collect::<Vec<_>>().join("|")
+        assert!(text.contains("\r\nDate: ") && text.ends_with("\r\n\r\n"), "{text}");
+        text.lines().filter(|line| !line.starts_with("Date: ")).collect::<Vec<_>>().join("|")
     }
 
     #[test]
     fn the_end_of_the_body_is_announced() {
         let ok = ResponseHead::new(StatusCode::Ok);
         for (announced, expected) in [
-            (Announced::Length(0), "HTTP/1.1 200 OK|content-length: 0|"),
-            (Announced::Length(5_000_000_000), "HTTP/1.1 200 OK|content-length: 5000000000|"),
-            (Announced::Chunked, "HTTP/1.1 200 OK|transfer-encoding: chunked|"),
+            (Announced::Length(0), "HTTP/1.1 200 OK|Content-Length: 0|"),
+            (Announced::Length(5_000_000_000), "HTTP/1.1 200 OK|Content-Length: 5000000000|"),
+            (Announced::Chunked, "HTTP/1.1 200 OK|Transfer-Encoding: chunked|"),
             (Announced::Nothing, "HTTP/1.1 200 OK|"),
         ] {
             assert_eq!(encode(ok.clone(), announced, OPEN), expected);
         }
         let closing = encode(ok.clone(), Announced::Length(1), Afterwards::Closes);
-        assert_eq!(closing, "HTTP/1.1 200 OK|connection: close|content-length: 1|");
+        assert_eq!(closing, "HTTP/1.1 200 OK|Connection: close|Content-Length: 1|");
         let staying = encode(ok, Announced::Length(1), Afterwards::StaysOpen { idle_secs: 90 });
-        assert_eq!(staying, "HTTP/1.1 200 OK|connection: keep-alive|keep-alive: timeout=90|content-length: 1|");
+        assert_eq!(staying, "HTTP/1.1 200 OK|Connection: keep-alive|Keep-Alive: timeout=90|Content-Length: 1|");
     }
 
     #[test]
     fn headers_are_sent_as_given() {
         let head = ResponseHead::new(StatusCode::Created).header("X-A", "1").header("x-a", "2").header("ETag", "\"e\"");
         let head = head.header("Content-Type", "text/plain; a=\t\"b\"").text_header("X-B", "\u{e9}");
-        let expected = "HTTP/1.1 201 Created|content-length: 1|x-a: 1|x-a: 2|etag: \"e\"|content-type: text/plain; a=\t\"b\"|x-b: \u{e9}|";
+        let expected = "HTTP/1.1 201 Created|Content-Length: 1|x-a: 1|x-a: 2|ETag: \"e\"|Content-Type: text/plain; a=\t\"b\"|x-b: \u{e9}|";
         assert_eq!(encode(head, Announced::Length(1), OPEN), expected);
     }
 
     #[test]
-    fn async_h1_writes_the_same_lines() {
+    fn async_h1_writes_the_same_lines_in_lower_case() {
         let mut response = http_types::Response::new(StatusCode::PartialContent);
         response.set_body(vec![0; 7]);
         response.insert_header("content-type", "a/b");
@@ -320,7 +325,7 @@ mod tests {
         let ours = String::from_utf8(head.encode(Announced::Length(7), OPEN).unwrap()).unwrap();
         let sorted = |text: &str| {
             let mut lines: Vec<_> =
-                text.lines().filter(|line| !line.starts_with("date: ")).map(str::to_owned).collect();
+                text.lines().map(str::to_ascii_lowercase).filter(|line| !line.starts_with("date: ")).collect();
             lines.sort_unstable();
             lines
         };

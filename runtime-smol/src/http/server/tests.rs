@@ -128,7 +128,7 @@ impl Client {
         let headers = self.until(b"\r\n\r\n");
         let status = headers[9..12].parse().unwrap();
         let mut body = Vec::new();
-        if headers.contains("transfer-encoding: chunked\r\n") {
+        if headers.contains("Transfer-Encoding: chunked\r\n") {
             loop {
                 let size = usize::from_str_radix(self.until(b"\r\n").trim_end(), 16).unwrap();
                 body.extend(self.bytes(size));
@@ -137,7 +137,7 @@ impl Client {
                     break;
                 }
             }
-        } else if let Some(length) = header(&headers, "content-length") {
+        } else if let Some(length) = header(&headers, "Content-Length") {
             body = self.bytes(length.parse().unwrap());
         }
         Answer { status, headers, body: String::from_utf8_lossy(&body).into_owned() }

@@ -34,11 +34,11 @@ fn a_streamed_answer_of_known_length_keeps_the_connection() {
         client.send(GET);
         let answer = client.answer();
         assert_eq!(answer.body, "0123456789");
-        assert!(answer.headers.contains("content-length: 10\r\ndate: "), "{answer:?}");
+        assert!(answer.headers.contains("Content-Length: 10\r\nDate: "), "{answer:?}");
         assert!(answer.headers.contains("\r\nx-a: b\r\n"), "{answer:?}");
     }
     client.send(HEAD);
-    assert!(client.until(b"\r\n\r\n").contains("content-length: 10\r\n"));
+    assert!(client.until(b"\r\n\r\n").contains("Content-Length: 10\r\n"));
     client.send(GET);
     assert_eq!(client.answer().body, "0123456789");
 }
@@ -70,7 +70,7 @@ fn a_streamed_answer_of_unknown_length_goes_in_chunks_or_until_the_close() {
     for _ in 0..2 {
         client.send(GET);
         let answer = client.answer();
-        assert!(answer.headers.contains("transfer-encoding: chunked\r\n"), "{answer:?}");
+        assert!(answer.headers.contains("Transfer-Encoding: chunked\r\n"), "{answer:?}");
         assert_eq!(answer.body, "0123456789");
     }
     client.send(HEAD);
@@ -79,7 +79,7 @@ fn a_streamed_answer_of_unknown_length_goes_in_chunks_or_until_the_close() {
     assert_eq!(client.answer().body, "0123456789");
     let old = server.raw(b"GET / HTTP/1.0\r\n\r\n");
     assert!(!old.contains("transfer-encoding") && !old.contains("content-length"), "{old}");
-    assert!(old.contains("connection: close\r\n") && old.ends_with("\r\n\r\n0123456789"), "{old}");
+    assert!(old.contains("Connection: close\r\n") && old.ends_with("\r\n\r\n0123456789"), "{old}");
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn a_head_gets_the_length_and_no_body() {
     });
     let mut client = server.client();
     client.send(HEAD);
-    assert!(client.until(b"\r\n\r\n").contains("content-length: 10\r\n"));
+    assert!(client.until(b"\r\n\r\n").contains("Content-Length: 10\r\n"));
     client.send(GET);
     assert_eq!(client.answer().body, "0123456789");
 }
@@ -158,7 +158,7 @@ fn a_handler_that_fails_costs_its_client_a_500_and_nobody_else_anything() {
         client.send(format!("PUT {target} HTTP/1.1\r\nHost: h\r\nContent-Length: 4\r\n\r\nbody").as_bytes());
         let answer = client.answer();
         assert_eq!(answer.status, 500, "{target}");
-        assert!(answer.headers.contains("connection: close\r\n"));
+        assert!(answer.headers.contains("Connection: close\r\n"));
         assert_eq!(client.rest().unwrap(), b"");
         bystander.send(b"GET / HTTP/1.1\r\nHost: h\r\n\r\n");
         assert_eq!(bystander.answer().body, "fine");
@@ -202,7 +202,7 @@ fn a_handler_may_close_the_connection() {
         exchange.respond(ok().close(), b"bye").await.unwrap();
     });
     let answer = server.raw(&GET.repeat(2));
-    assert!(answer.contains("connection: close\r\n") && answer.ends_with("bye"), "{answer}");
+    assert!(answer.contains("Connection: close\r\n") && answer.ends_with("bye"), "{answer}");
     assert_eq!(answer.matches("HTTP/1.1").count(), 1, "{answer}");
 }
 

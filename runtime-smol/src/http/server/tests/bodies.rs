@@ -115,7 +115,7 @@ fn continue_is_said_before_the_answer_to_an_empty_body() {
 fn no_continue_is_said_when_the_body_is_not_wanted() {
     let server = Server::start(Limits::default(), answer_at_once);
     let answer = server.raw(&put("Content-Length: 4\r\nExpect: 100-continue", ""));
-    assert!(answer.starts_with("HTTP/1.1 403 Forbidden\r\nconnection: close\r\n"), "{answer}");
+    assert!(answer.starts_with("HTTP/1.1 403 Forbidden\r\nConnection: close\r\n"), "{answer}");
 }
 
 #[test]
@@ -152,15 +152,15 @@ fn an_unread_body_is_drained_up_to_the_bound_and_closes_the_connection_beyond_it
     let mut client = server.client();
     for _ in 0..2 {
         client.send(&put("Content-Length: 1000", ""));
-        assert!(!client.answer().headers.contains("connection: close"));
+        assert!(!client.answer().headers.contains("Connection: close"));
         client.send(&[b'x'; 1000]);
     }
     client.send(&put("Content-Length: 1001", ""));
-    assert!(client.answer().headers.contains("connection: close"));
+    assert!(client.answer().headers.contains("Connection: close"));
     assert_eq!(client.rest().unwrap(), b"");
     let mut client = server.client();
     client.send(&put("Transfer-Encoding: chunked", ""));
-    assert!(client.answer().headers.contains("connection: close"));
+    assert!(client.answer().headers.contains("Connection: close"));
 }
 
 #[test]

@@ -31,10 +31,10 @@ fn idle_connections_are_kept_for_longer_than_proxies_use_them_again() {
     let mut client = server.client();
     client.send(GET);
     let answer = client.answer();
-    let timeout = header(&answer.headers, "keep-alive").and_then(|said| said.strip_prefix("timeout="));
+    let timeout = header(&answer.headers, "Keep-Alive").and_then(|said| said.strip_prefix("timeout="));
     let promised = Duration::from_secs(timeout.unwrap().parse().unwrap());
     assert!(promised > Duration::from_secs(120) && promised < Limits::default().idle, "{promised:?}");
-    assert_eq!(header(&answer.headers, "connection"), Some("keep-alive"));
+    assert_eq!(header(&answer.headers, "Connection"), Some("keep-alive"));
 }
 
 #[test]
@@ -42,7 +42,7 @@ fn a_connection_can_be_used_until_the_promised_time_is_over() {
     let server = Server::start(Limits { idle: Duration::from_millis(6_500), ..Limits::default() }, echo);
     let mut client = server.client();
     client.send(GET);
-    assert_eq!(header(&client.answer().headers, "keep-alive"), Some("timeout=1"));
+    assert_eq!(header(&client.answer().headers, "Keep-Alive"), Some("timeout=1"));
     std::thread::sleep(Duration::from_secs(1));
     client.send(GET);
     assert_eq!(client.answer().status, 200);
@@ -54,7 +54,7 @@ fn a_client_that_asks_for_the_close_gets_it() {
     for connection in ["close", "Close", "keep-alive, close", "close\r\nConnection: keep-alive"] {
         let request = format!("GET /g HTTP/1.1\r\nHost: h\r\nConnection: {connection}\r\n\r\n");
         let answer = server.raw(&[request.as_bytes(), GET].concat());
-        assert!(answer.contains("connection: close\r\n"), "{connection}: {answer}");
+        assert!(answer.contains("Connection: close\r\n"), "{connection}: {answer}");
         assert_eq!(answer.matches("HTTP/1.1 200").count(), 1, "{connection}: {answer}");
     }
 }
@@ -92,7 +92,7 @@ fn one_connection_too_many_is_told_so() {
     late.send(GET);
     let answer = late.answer();
     assert_eq!(answer.status, 503);
-    assert!(answer.headers.contains("retry-after: 1\r\n"), "{answer:?}");
+    assert!(answer.headers.contains("Retry-After: 1\r\n"), "{answer:?}");
     assert_eq!(late.rest().unwrap(), b"");
     for client in &mut clients {
         client.send(GET);

@@ -41,8 +41,8 @@ fn what_is_no_request_gets_its_status_and_a_sentence_and_the_connection_closes()
         client.send(request.as_bytes());
         let answer = client.answer();
         assert_eq!(answer.status, status, "{request:.80?}: {answer:?}");
-        assert!(answer.headers.contains("connection: close\r\n"), "{answer:?}");
-        assert!(answer.headers.contains("content-type: application/json\r\n"), "{answer:?}");
+        assert!(answer.headers.contains("Connection: close\r\n"), "{answer:?}");
+        assert!(answer.headers.contains("Content-Type: application/json\r\n"), "{answer:?}");
         let body: serde_json::Value = serde_json::from_str(&answer.body).unwrap();
         assert!(body["error"]["message"].as_str().is_some_and(|message| message.len() > 20), "{body}");
         assert_eq!(client.rest().unwrap(), b"", "{request:.80?}");
@@ -135,7 +135,7 @@ fn an_old_client_is_served_and_the_connection_closes() {
     let server = Server::echo();
     for request in ["GET /a HTTP/1.0\r\n\r\n", "GET /a HTTP/1.0\r\nHost: h\r\nConnection: keep-alive\r\n\r\n"] {
         let answer = server.raw(request.as_bytes());
-        assert!(answer.starts_with("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: 9\r\n"), "{answer}");
+        assert!(answer.starts_with("HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 9\r\n"), "{answer}");
         assert!(answer.ends_with("\r\n\r\nGET /a 0:"), "{answer}");
     }
 }

@@ -42,7 +42,7 @@ fn a_request_under_way_is_answered_and_then_the_connection_closes() {
     for (client, body) in [(&mut client, "PUT /o 4:body"), (&mut heading, "GET / 0:")] {
         let answer = client.answer();
         assert_eq!(answer.body, body);
-        assert!(answer.headers.contains("connection: close\r\n"), "{answer:?}");
+        assert!(answer.headers.contains("Connection: close\r\n"), "{answer:?}");
         assert_eq!(client.rest().unwrap(), b"");
     }
     drop((client, heading));
