@@ -30,7 +30,7 @@ def web_identity(url, token, **more):
 
 
 class Provider:
-    def __init__(self, client_id="lode", tls=None):
+    def __init__(self, client_id="lode", tls=None, port=0):
         provider = self
         self.client_id, self.published, self.asked, self.tokens, self.moved_to = client_id, ["first"], [], {}, None
         # The headers of all requests, the location to which each path redirects, and the token that requests need.
@@ -63,7 +63,7 @@ class Provider:
             def log_message(self, *_):
                 pass
 
-        self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self.server = ThreadingHTTPServer(("127.0.0.1", port), Handler)
         # The store hangs up on a provider that is late.
         self.server.handle_error = lambda *_: None
         if tls:

@@ -1,4 +1,4 @@
-"""Runs the fixtures `release-9930c510-*.tar.xz`, for both their writer and their tests.
+"""Runs the fixtures `release-COMMIT-CATALOG.tar.xz`, for both their writer and their tests.
 
 `tests/fixtures/write_release.py` describes what they contain.
 """
@@ -13,7 +13,7 @@ from typing import Any
 from unittest import TestCase
 
 from botocore.credentials import Credentials
-from callers import BEHIND_PROXY, key_in, may, state
+from callers import BEHIND_PROXY, is_allowed, key_in, may, password, state, unsigned
 from harness import LODE, REPOSITORY, ROOT, Store, client, scratch
 from mock_provider import Provider, web_identity
 from services import database
@@ -25,7 +25,6 @@ sys.path.append(str(REPOSITORY / "tests/foreign"))
 from stored_answers import compare, go_on
 from stored_cluster import WAYS, Cluster, OneMachine
 
-COMMIT = "9930c510"
 WEBHOOK_TOKEN = "token-of-the-webhook"
 # An SSO user's id is derived from the issuer, so the issuer must not depend on the mock's port. Nothing connects to this name.
 ISSUER = "https://sso.invalid"
@@ -44,12 +43,13 @@ UNDO_BUCKETS = ["undo-unversioned", "undo-versioned", "undo-deleted"]
 class Fixture:
     """The stored data names these ports, so they cannot change. They are above those of other tests, and below the ephemeral range."""
 
+    commit: str
     catalog: str
     port_base: int
 
     @property
     def archive(self) -> Path:
-        return REPOSITORY / f"tests/fixtures/release-{COMMIT}-{self.catalog}.tar.xz"
+        return REPOSITORY / f"tests/fixtures/release-{self.commit}-{self.catalog}.tar.xz"
 
     @property
     def webhook_port(self) -> int:
@@ -59,9 +59,15 @@ class Fixture:
     def remote_port(self) -> int:
         return self.port_base + 251
 
+    @property
+    def provider_port(self) -> int:
+        return self.port_base + 252
 
-SQLITE = Fixture("sqlite", port_base=32100)
-POSTGRES = Fixture("postgres", port_base=32400)
+
+SQLITE_0_1 = Fixture("9930c510", "sqlite", port_base=32100)
+POSTGRES_0_1 = Fixture("9930c510", "postgres", port_base=32400)
+SQLITE_0_2 = Fixture("d08a9077", "sqlite", port_base=32110)
+POSTGRES_0_2 = Fixture("d08a9077", "postgres", port_base=32410)
 
 
 @dataclass
@@ -75,6 +81,10 @@ class Recorded:
     identities: dict[str, Any] = field(default_factory=dict)
     access_keys: dict[str, Sequence[str]] = field(default_factory=dict)
     temporary_key: Sequence[str] = ()
+
+    # Since 0.2.0: the access keys of `lode key create` and of users with grants, and what each could do.
+    team_keys: dict[str, Sequence[str]] = field(default_factory=dict)
+    team_permissions: dict[str, list[str]] = field(default_factory=dict)
 
     # A time just before the `UNDO_BUCKETS` were damaged, their objects at that time, and their changes since.
     before_accident: str = ""
@@ -132,8 +142,9 @@ class Deployment:
 
     def __init__(self, test: TestCase, fixture: Fixture, folder: Path) -> None:
         self.test = test
+        self.fixture = fixture
 
-        self.provider = Provider()
+        self.provider = Provider(port=fixture.provider_port)
         self.provider.discovery["issuer"] = ISSUER
         test.addCleanup(self.provider.server.server_close)
         test.addCleanup(self.provider.server.shutdown)
@@ -145,7 +156,7 @@ class Deployment:
         self.remote = RemoteStore(folder / "remote", fixture.remote_port)
         test.addCleanup(self.remote.kill)
 
-        if fixture == POSTGRES:
+        if fixture.catalog == "postgres":
             self.cluster = Cluster(LODE, folder, fixture.port_base, postgres=database(test))
         else:
             self.cluster = OneMachine(LODE, folder, fixture.port_base, postgres=None)
@@ -166,7 +177,7 @@ class Deployment:
             raise
 
     def changed_answers(self, exchanges: list[dict[str, Any]]) -> list[str]:
-        return compare(self.cluster, exchanges, self.way, COMMIT)
+        return compare(self.cluster, exchanges, self.way, self.fixture.commit)
 
     def continue_writing(self, uploads: list[dict[str, Any]]) -> None:
         go_on(self.cluster, uploads)
@@ -184,6 +195,31 @@ class Deployment:
             results[f"read {home}"] = may(url, key, "GET", f"homes/{home}/file")
             results[f"write {home}"] = may(url, key, "PUT", f"homes/{home}/file")
         return {action for action, is_allowed in results.items() if is_allowed}
+
+    def team_permissions(self, name: str, key: Sequence[str]) -> list[str]:
+        """Tries what an access key may do with the bucket `team`, with other buckets, and with the store."""
+        url = self.store.url
+        console = self.store.console
+        tags = b"<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
+        new_key = password(key) | {"x-lode-secret": "secret-of-a-new-key"}
+        results = {
+            "list": may(url, key, "GET", "team?list-type=2"),
+            "list the prefix": may(url, key, "GET", "team?list-type=2&prefix=shared%2F"),
+            "read": may(url, key, "GET", "team/private"),
+            "read in the prefix": may(url, key, "GET", "team/shared/file"),
+            "read another bucket": may(url, key, "GET", "homes/ada/file"),
+            "add": may(url, key, "PUT", f"team/by-{name}"),
+            "delete": may(url, key, "DELETE", f"team/by-{name}"),
+            "read settings": may(url, key, "GET", "team?versioning="),
+            "change settings": may(url, key, "PUT", "team?tagging=", body=tags),
+            "delete the policy": may(url, key, "DELETE", "team?policy="),
+            "create a bucket": may(url, key, "PUT", f"by-{name}"),
+            "list users": may(url, key, "GET", "-/admin/list-users"),
+            "read metrics": is_allowed(unsigned("GET", f"{console}/metrics", password(key))),
+            "read the status": is_allowed(unsigned("GET", f"{console}/cluster", password(key))),
+            "create an access key": is_allowed(unsigned("PUT", f"{console}/keys/by-{name}?rights=read-only", new_key)),
+        }
+        return [action for action, is_permitted in results.items() if is_permitted]
 
     def identities(self) -> dict[str, Any]:
         """The users, groups, policies and service accounts, as an administrator sees them."""

@@ -1,10 +1,9 @@
-"""The data that release 9930c510 stored opens completely, with its catalog and after the loss of its catalog.
+"""The data that release 0.2.0 stored opens completely. `--all` adds the loss of the catalog, and release 0.1.0.
 
 `tests/fixtures/write_release.py` wrote the data. Never write it again to make these tests pass. If an answer changes on
 purpose, state the difference here.
 """
 
-import copy
 import json
 import re
 import shutil
@@ -13,9 +12,9 @@ import unittest
 
 import replicating
 import webhook
-from harness import client, code_of, scratch, until
+from harness import IS_ALL, client, code_of, scratch, until
 from importing import Importer, contents
-from stored_release import HOMES, POSTGRES, SQLITE, UNDO_BUCKETS, WEBHOOK_TOKEN, Deployment, Recorded
+from stored_release import HOMES, POSTGRES_0_2, SQLITE_0_2, UNDO_BUCKETS, WEBHOOK_TOKEN, Deployment, Recorded
 
 READ_ALL = {f"read {home}" for home in HOMES}
 WRITE_ALL = {f"write {home}" for home in HOMES}
@@ -45,32 +44,29 @@ def by_key(messages):
     return sorted(messages, key=lambda message: message["Key"])
 
 
-def as_in_release(message):
-    """The recorded release did not name its server in events, and counted `sequencer` in microseconds."""
-    message = copy.deepcopy(message)
-    elements = message["Records"][0]["responseElements"]
-    del elements["x-minio-deployment-id"], elements["x-minio-origin-endpoint"]
-    elements["x-amz-id-2"] = ""
-    event = webhook.object_in(message)
-    event["sequencer"] = f"{int(event['sequencer'], 16) // 1000:016X}"
-    return message
-
-
 def announced_writes(messages):
     writes = [webhook.object_in(message) for message in messages if message["EventName"].startswith("s3:ObjectCreated:")]
     return {"{key}: version {versionId}, {size} bytes, ETag {eTag}".format_map(write) for write in writes}
 
 
 class StoredRelease:
-    """Both tests of a fixture need its ports, so they are in one class, and run one after the other."""
+    """All tests of a fixture need its ports, so they are in one class, and run one after the other."""
 
     maxDiff = None
 
     def test_with_the_catalog(self):
         self.open_and_check(has_catalog=True)
 
-    def test_without_the_catalog(self):
-        self.open_and_check(has_catalog=False)
+    if IS_ALL:
+
+        def test_without_the_catalog(self):
+            self.open_and_check(has_catalog=False)
+
+    def event_as_in_release(self, message):
+        return message
+
+    def identities_as_in_release(self):
+        return self.site.identities()
 
     def open_and_check(self, has_catalog):
         folder = scratch()
@@ -87,6 +83,7 @@ class StoredRelease:
         for check in [
             self.check_recorded_answers,
             self.check_users,
+            self.check_team,
             self.check_sso_sign_in,
             self.check_history,
             self.check_undo,
@@ -104,17 +101,16 @@ class StoredRelease:
         self.assertEqual(self.site.changed_answers(self.recorded.exchanges), [])
 
     def check_users(self):
-        identities = self.site.identities()
-        # The old release had no such field. Of its service accounts, only the backup key has a policy that Lode wrote.
-        accounts = [account for user in identities["accounts"].values() for account in user["serviceAccounts"]]
-        scopes = [scope for account in accounts if (scope := account.pop("scope"))]
-        self.assertEqual(scopes, [{"rights": "backup", "buckets": ["homes"], "prefixes": []}])
-        self.assertEqual(identities, self.recorded.identities)
+        self.assertEqual(self.identities_as_in_release(), self.recorded.identities)
         permissions = {name: self.site.permissions(key) for name, key in self.recorded.access_keys.items()}
         self.assertEqual(permissions, PERMISSIONS)
         # No temporary key lasts for years. But only a store that can still verify the token knows that it has expired.
         expired = client(self.store.url, self.recorded.temporary_key)
         self.assertEqual(code_of(expired.list_buckets), "ExpiredToken")
+
+    def check_team(self):
+        permissions = {name: self.site.team_permissions(name, key) for name, key in self.recorded.team_keys.items()}
+        self.assertEqual(permissions, self.recorded.team_permissions)
 
     def check_sso_sign_in(self):
         for subject in ["erin", "frank"]:
@@ -156,7 +152,7 @@ class StoredRelease:
         until("the outbox is empty", lambda: webhook.report(self.store, "hook")["backlog"] == 0)
         gap = webhook.report(self.store, "hook")["gap"]
         if self.has_catalog:
-            self.assertEqual(by_key(map(as_in_release, hook.messages)), by_key(pending))
+            self.assertEqual(by_key(map(self.event_as_in_release, hook.messages)), by_key(pending))
             self.assertIsNone(gap)
         else:
             # events.md: after a recovery, writes are announced again, removals may be missing, and the target reports a gap.
@@ -209,8 +205,8 @@ class StoredRelease:
 
 
 class Sqlite(StoredRelease, unittest.TestCase):
-    fixture = SQLITE
+    fixture = SQLITE_0_2
 
 
 class Postgres(StoredRelease, unittest.TestCase):
-    fixture = POSTGRES
+    fixture = POSTGRES_0_2
