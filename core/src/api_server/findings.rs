@@ -4,7 +4,6 @@ use alloc::string::String;
 use core::fmt;
 
 use crate::http::refusal::Refusal;
-use crate::redundancy::copies::quorum_of;
 use crate::redundancy::erasure::Code;
 
 /// How many disks, or machines, or zones may be lost now, whichever they are, before a version cannot be read. It
@@ -38,9 +37,7 @@ impl fmt::Display for Shortfall {
         write!(
             f,
             "new versions get only {copies} {noun} instead of {usual}, because data servers are gone, full or have \
-             failed: bring them back, or run `lode forget` for those that are lost. With --copies {usual}, a write \
-             needs at least {} copies",
-            quorum_of(*usual)
+             failed: bring them back, or run `lode forget` for those that are lost"
         )
     }
 }

@@ -3,18 +3,47 @@
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
+use super::ApiServer;
 use crate::base::address::ServerAddress;
 use crate::base::time::Instant;
 use crate::cluster::config::ApiConfig;
 use crate::cluster::membership::{Member, Membership};
 use crate::http::refusal::Refusal;
-use crate::redundancy::copies::{Copies, quorum_of};
+use crate::redundancy::copies::{Copies, USUAL_COPIES, quorum_of};
 use crate::redundancy::placement::hardware::HardwareName;
+
+impl ApiServer {
+    /// Assumes a cluster of any size until [`note_peers`](Self::note_peers) is called. A server that has just started cannot
+    /// tell a single data server from the last of three.
+    pub const fn await_peers(&mut self) {
+        self.membership.awaits_peers = true;
+    }
+
+    /// Whether the members are so few that the size of the cluster decides how many copies a write needs.
+    #[must_use]
+    pub fn needs_peers(&self) -> bool {
+        staying_members(&self.membership).nth(USUAL_COPIES - 1).is_none()
+    }
+
+    /// These data servers belonged to the cluster before this server started. Those that it has not heard count as missing.
+    pub fn note_peers(&mut self, peers: BTreeSet<ServerAddress>) {
+        self.membership.awaits_peers = false;
+        if !self.needs_peers() {
+            return;
+        }
+        let missed: BTreeSet<_> = self.membership.missed().map(|(server, _)| server.clone()).collect();
+        for peer in peers {
+            if !missed.contains(&peer) && !self.membership.is_forgotten(&peer) {
+                self.membership.miss_from_start(peer);
+            }
+        }
+    }
+}
 
 /// Returns how many copies a new version needs, if the servers for which `fits` holds can store it.
 ///
-/// Servers whose disks are stuck count, too. Otherwise two disks that hang for seconds would let a cluster of three
-/// acknowledge single copies.
+/// In a cluster of three data servers or more, those that are missing, full or have failed never lower the quorum. Of two, one
+/// is enough, because any failure would otherwise stop all writes. A disk that is only stuck is waited for even then.
 ///
 /// An API server that has just started may know only some of the data servers. Until all have had time to send a
 /// heartbeat, it assumes that there are enough. Otherwise the first versions would be acknowledged with fewer copies
@@ -30,7 +59,20 @@ pub(super) fn copies_now(
     // There is no need to count more servers than copies.
     let servers = membership.members().filter(|(_, member)| counts(member)).take(copies.most()).count();
     let all_were_heard = membership.longest_up(now) >= config.timing.introduction();
-    if all_were_heard { copies.among(servers) } else { copies.most() }
+    if servers == copies.most() || !all_were_heard || membership.awaits_peers {
+        return copies.most();
+    }
+    let all_servers = staying_members(membership).chain(membership.missed_of_ours());
+    let cluster_size = all_servers.take(copies.most().max(USUAL_COPIES)).count();
+    let possible = copies.among(servers);
+    let usual = copies.among(cluster_size);
+    if cluster_size >= USUAL_COPIES && quorum_of(possible) < quorum_of(usual) { usual } else { possible }
+}
+
+/// The members that can hold versions, and are not leaving the cluster.
+fn staying_members(membership: &Membership) -> impl Iterator<Item = &ServerAddress> {
+    let members = membership.members().filter(|(_, member)| !member.is_of_the_seed() && !member.is_draining());
+    members.map(|(server, _)| server)
 }
 
 /// Returns the reason why a PUT would fail now, if there is one.
@@ -67,9 +109,8 @@ fn lack(now: Instant, config: &ApiConfig, copies: Copies, membership: &Membershi
 
 /// How many copies a version has while all data servers of the cluster work.
 pub(super) fn usual_copies(copies: Copies, membership: &Membership, absent: &BTreeSet<ServerAddress>) -> usize {
-    let members = membership.members().filter(|(_, member)| !member.is_of_the_seed() && !member.is_draining());
     let missed = membership.missed_of_ours().filter(|server| !absent.contains(*server));
-    let servers = members.map(|(server, _)| server).chain(absent).chain(missed);
+    let servers = staying_members(membership).chain(absent).chain(missed);
     copies.among(servers.take(copies.most()).count())
 }
 

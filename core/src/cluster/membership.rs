@@ -50,6 +50,8 @@ pub struct Membership {
     expiries: BTreeMap<(Instant, u64), ServerAddress>,
     /// Members that expired and have not come back.
     missed: BTreeMap<ServerAddress, Missed>,
+    /// Whether servers may belong to the cluster that were never heard, and are not in `missed` yet.
+    pub(crate) awaits_peers: bool,
     /// Servers that were drained or declared lost, until they take part again.
     forgotten: BTreeSet<ServerAddress>,
     /// Servers that send heartbeats but could not join.
@@ -121,6 +123,7 @@ impl Membership {
             sampler: OnceCell::new(),
             expiries: BTreeMap::new(),
             missed: BTreeMap::new(),
+            awaits_peers: false,
             forgotten: BTreeSet::new(),
             turned_away: BTreeMap::new(),
             joins: 0,

@@ -33,10 +33,7 @@ pub use self::redundancy::Devices;
 pub use self::watch::{CatalogWatch, Sign, WatchStep};
 use crate::base::address::DiskId;
 use crate::catalog::stale::CatalogId;
-use crate::redundancy::copies::Copies;
-
-/// The copies of each object if there are enough disks.
-const COPIES: usize = 3;
+use crate::redundancy::copies::{Copies, USUAL_COPIES};
 
 /// The id of a store: a random number that all of its disks have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -219,8 +216,8 @@ impl DiskSet {
     #[must_use]
     pub fn copies(&self) -> Copies {
         let disks = self.disks.len().saturating_sub(self.replaced.len());
-        if disks >= COPIES || self.catalog == CatalogHome::Shared {
-            Copies::Exactly(COPIES)
+        if disks >= USUAL_COPIES || self.catalog == CatalogHome::Shared {
+            Copies::Exactly(USUAL_COPIES)
         } else {
             Copies::UpTo(disks.max(1))
         }

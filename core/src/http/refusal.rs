@@ -29,7 +29,8 @@ pub enum Refusal {
     /// This server knows fewer data servers than the write quorum for the wanted number of copies.
     #[error(
         "a new version needs {needed} data servers, but this server knows only {known} that it can use: see `lode \
-         status`, wait for the heartbeats of more data servers, start more, or lower the number of copies (--copies)"
+         status`, start more data servers, run `lode forget` for those that are lost, or lower the number of copies \
+         (--copies)"
     )]
     TooFewDataServers {
         known: usize,

@@ -12,10 +12,14 @@ pub use write::{Durable, NextWrite, QuorumWrite};
 /// Maximum number of copies.
 pub const MAX_COPIES: usize = 16;
 
+/// The default number of copies. A store with at least this many disks keeps its write quorum when some of them fail.
+pub(crate) const USUAL_COPIES: usize = 3;
+
 /// How many copies of each blob to make.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Copies {
-    /// This many, or one on each server if there are fewer servers. A cluster of any size can start with this.
+    /// This many, or one on each server if there are fewer servers. A cluster of any size can start with this. Once it has
+    /// three servers, a write needs the same quorum however many of them are missing.
     UpTo(usize),
     /// Exactly this many. If there are not enough servers for a write quorum, nothing is stored.
     Exactly(usize),
@@ -60,7 +64,7 @@ impl Copies {
 impl Default for Copies {
     /// Three copies, if there are that many servers.
     fn default() -> Self {
-        Self::UpTo(3)
+        Self::UpTo(USUAL_COPIES)
     }
 }
 

@@ -1,11 +1,13 @@
 //! Keeps a server that shares its catalog in the [roster](lode_core::catalog::roster), and follows what that says about the others.
 
+mod peers;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_io::Timer;
-use futures::future::join;
+use futures::future::join3;
 use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::joining::Joining;
 use lode_core::api_server::polling::Polling;
@@ -63,7 +65,7 @@ impl Sharing {
 pub(super) async fn keep_up(engine: &Engine<Node>) {
     if let Some(sharing) = &engine.own.sharing {
         // Check-ins wait while the database takes no writes, and its state matters most then.
-        join(keep_checking_in(engine, sharing), watch_database(engine, sharing)).await;
+        join3(keep_checking_in(engine, sharing), watch_database(engine, sharing), peers::learn(engine)).await;
     }
     std::future::pending().await
 }

@@ -91,7 +91,7 @@ fn copies_lie_on_as_many_machines_and_disks_as_there_are_and_status_says_so() {
 
 #[test]
 #[ignore = "needs RabbitMQ"]
-fn data_servers_find_out_that_they_share_a_disk_and_too_few_copies_are_told_loudly() {
+fn data_servers_find_out_that_they_share_a_disk_and_the_last_of_three_takes_no_writes() {
     let mut cluster = cluster(&[&[], &[], &[]], 1);
     put(&cluster, 1);
     let survives = wait::until(LIMIT, "the copies are counted", || view(&cluster, 0)["survives"].as_object().cloned());
@@ -103,15 +103,19 @@ fn data_servers_find_out_that_they_share_a_disk_and_too_few_copies_are_told_loud
 
     cluster.datas[1].kill();
     cluster.datas[2].kill();
-    wait::until_true(LIMIT, "both are gone", || view(&cluster, 0)["shortfall"]["copies"] == 1);
-    let _ = cluster.apis[0].put("/objects/single", b"content").expect(200);
-    let told = status(&cluster, 0);
-    assert!(told.contains("WARNING      new versions get only 1 copy instead of 3"), "{told}");
-    assert!(told.contains("has written 1 version with too few copies"), "{told}");
-    wait::until_true(LIMIT, "the log says so", || {
-        let is_loud = |line: &str| line.contains("ERROR") && line.contains("only 1 copy instead of 3");
-        cluster.apis[0].log().lines().any(|line| is_loud(line) && line.contains("\"versions_so_far\":1"))
-    });
+    let assert_refuses_writes = |cluster: &Cluster| {
+        wait::until_true(LIMIT, "both are missed", || view(cluster, 0)["gone"].as_array().map(Vec::len) == Some(2));
+        let refused = cluster.apis[0].put("/objects/single", b"content").expect(503).text();
+        assert!(refused.contains("needs 2 data servers") && refused.contains("lode forget"), "{refused}");
+        let _ = cluster.apis[0].get("/objects/o0").expect(200);
+    };
+    assert_refuses_writes(&cluster);
+
+    // The new process never hears the dead servers.
+    cluster.apis[0].kill();
+    cluster.apis[0].start_again();
+    wait::until_true(LIMIT, "the API server listens", || std::net::TcpStream::connect(cluster.apis[0].address).is_ok());
+    assert_refuses_writes(&cluster);
 }
 
 #[test]

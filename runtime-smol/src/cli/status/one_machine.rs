@@ -92,7 +92,10 @@ fn folder_cell(folder: Option<&str>) -> Cell {
 /// Rewords messages about data servers, including advice that makes no sense for a disk.
 fn in_terms_of_disks(text: &str) -> String {
     text.replace("start one on the same message bus, or wait until its first heartbeat arrives", "see the server's log")
-        .replace("see `lode status`, wait for the heartbeats of more data servers, start more", "add or replace disks")
+        .replace(
+            "see `lode status`, start more data servers, run `lode forget` for those that are lost",
+            "add or replace disks",
+        )
         .replace("data server", "disk")
 }
 

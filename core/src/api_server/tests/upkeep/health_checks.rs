@@ -35,7 +35,7 @@ fn each_check_fails_when_its_requests_do() {
     assert_eq!(passed(&cluster), [true; 4]);
     cluster.stops(3);
     cluster.pass(A_WHILE);
-    assert_eq!(passed(&cluster), [true, true, false, true], "new objects get one copy");
+    assert_eq!(passed(&cluster), [true, true, false, false], "one copy is too few for a new object");
     assert_eq!(cluster.apis[0].health(cluster.now, READS), Err(Unhealthy::MayLackObjects { failed: 3, copies: 3 }));
     cluster.stops(4);
     cluster.pass(A_WHILE);

@@ -12,6 +12,7 @@ use crate::api_server::upkeep::report::Tally;
 use crate::api_server::verdict::{Cause, Observed};
 use crate::catalog::interface::{BlobRequest, Request};
 use crate::cluster::config::UpkeepConfig;
+use crate::http::refusal::Refusal;
 use crate::redundancy::placement::hardware::Hardware;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -112,25 +113,42 @@ fn a_server_that_has_gone_since_the_count_is_not_counted_on() {
 }
 
 #[test]
-fn too_few_copies_are_told_until_the_lost_servers_are_forgotten() {
+fn the_last_of_three_servers_takes_no_writes_until_the_lost_ones_are_forgotten() {
     let mut cluster = on(&["a", "b", "c"]);
     cluster.put("o", &[1, 2, 3]);
     cluster.pass(20 * SECOND);
     assert_eq!(shortfall(&cluster), None);
+    let refusal = |cluster: &Cluster| cluster.apis[0].unready_reason(cluster.now);
+    let too_few = Some(Refusal::TooFewDataServers { known: 1, needed: 2 });
     cluster.stops(2);
+    cluster.pass(20 * SECOND);
+    assert_eq!((shortfall(&cluster), refusal(&cluster)), (Some((2, 3)), None));
     cluster.stops(3);
     cluster.pass(20 * SECOND);
-    assert_eq!((shortfall(&cluster), tally(&cluster).short, survives(&cluster)), (Some((1, 3)), 1, Some((0, 0))));
-    // An API server that has never heard them knows them from the catalog.
+    assert_eq!((&refusal(&cluster), tally(&cluster).short, survives(&cluster)), (&too_few, 1, Some((0, 0))));
+    // An API server that has never heard them waits until it is told of them.
     cluster.restart_with(cluster.catalog.clone());
+    cluster.apis[0].await_peers();
     cluster.pass(20 * SECOND);
-    assert_eq!((shortfall(&cluster), cluster.apis[0].missing_servers().len()), (Some((1, 3)), 2));
+    assert_eq!((&refusal(&cluster), cluster.apis[0].missing_servers().len()), (&too_few, 2));
+    cluster.apis[0].note_peers([1, 2, 3].map(address).into());
+    assert_eq!(refusal(&cluster), too_few);
     for number in [1, 2, 3] {
         cluster.feed(0, ApiInput::Forget { server: address(number) });
     }
     cluster.pass(20 * SECOND);
     assert_eq!((shortfall(&cluster), tally(&cluster).short, cluster.apis[0].missing_servers().len()), (None, 0, 0));
     assert_eq!(cluster.kept()[0].holders, [address(1)], "a live server is not forgotten");
+    assert_eq!(refusal(&cluster), None);
+}
+
+#[test]
+fn one_of_two_servers_takes_writes() {
+    let mut cluster = on(&["a", "b"]);
+    cluster.pass(20 * SECOND);
+    cluster.stops(2);
+    cluster.pass(20 * SECOND);
+    assert_eq!((shortfall(&cluster), cluster.apis[0].unready_reason(cluster.now)), (Some((1, 2)), None));
 }
 
 #[test]
