@@ -75,6 +75,9 @@ impl Store {
         let file =
             found.map_or(CatalogFile::Lost, |(id, _)| CatalogFile::Found(CatalogStatus { id, is_stale: known < held }));
         let (step, id) = (set.next_step(file, self.copies, &attendance), CatalogId::new(self.random.u64(..)));
+        if file != CatalogFile::Lost && !set.may_serve(&attendance) {
+            return Some((CatalogStep::Wait, true));
+        }
         match step {
             CatalogStep::Rebuild => set.rebuilt(*self.random.choice(used.keys())?, id, &attendance.working),
             CatalogStep::Reconcile => set.reconciled(id, &attendance.working),
@@ -86,8 +89,7 @@ impl Store {
             self.disks[*at].folder.content = Content::Disk(*id, set.clone());
             self.disks[*at].catalog = (own.disk == *id).then_some((own.id, value));
         }
-        // With fewer disks it only reads, and says so.
-        let is_current = value == self.acknowledged || !set.takes_writes(&attendance.working);
+        let is_current = value == self.acknowledged;
         self.serve(&set, &used);
         Some((step, is_current))
     }

@@ -66,11 +66,19 @@ class Catalog(TerminalTest):
         self.wait_for_copies("/mnt/d*/lode.sys/catalog-mirror/*.db", 0)
         self.retry(READ_PHOTO)
 
-    def test_one_of_two_disks_accepts_writes_with_the_option(self):
+    def test_one_of_two_disks_waits_for_the_operator(self):
         self.use_separate_disks(2)
         server = self.start_with_photo("lode server /mnt/d1 /mnt/d2 --buckets photos")
         self.assertEqual(server.stop(), 0)
         self.type("mount -o remount,abort /mnt/d1")
-        self.start(*steps(PAGE, "Stores of two or four disks"))
+        server = self.start("lode server /mnt/d1 /mnt/d2")
+        self.retry(*steps(PAGE, "If the server waits for disks"))
+        self.assertEqual(server.stop(), 0)
+
+        server = self.start(*steps(PAGE, "Read the old state"))
+        self.retry(READ_PHOTO)
+        self.assertEqual(server.stop(), 0)
+
+        self.start(*steps(PAGE, "Give up the missing disks"))
         self.retry(READ_PHOTO)
         self.retry("lode put s3://photos/later photo.jpg")

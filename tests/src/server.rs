@@ -89,6 +89,21 @@ impl OneMachine {
         (self.process().wait(LIMIT).code(), self.log())
     }
 
+    /// Starts it, and returns the log once it waits for missing disks.
+    ///
+    /// # Panics
+    /// If it serves or ends instead.
+    #[track_caller]
+    pub fn start_waiting(&mut self) -> String {
+        self.spawn();
+        wait::until_true(LIMIT, "`lode server` waits for disks", || {
+            let is_alive = self.process.as_ref().is_some_and(Process::is_alive);
+            assert!(is_alive && !self.printed().contains("API:"), "the server does not wait: {}", self.log());
+            self.log().contains("waits for the missing disks")
+        });
+        self.log()
+    }
+
     /// Starts it, and does not wait.
     pub fn spawn(&mut self) {
         let mut command = lode::command();

@@ -49,8 +49,11 @@ pub(super) async fn run(args: &StatusArgs, output: Output) -> Result<(), Failure
         let raw: Box<RawValue> = parse_json(&body)?;
         return print(&format!("{raw}\n"));
     }
-    let view: View = parse_json(&body)?;
     let colours = colours(&io::stdout());
+    if let Ok(WaitingView { health, .. }) = serde_json::from_slice(&body) {
+        return print(&health.render(colours));
+    }
+    let view: View = parse_json(&body)?;
     let mut text = String::new();
     if let Some(health) = &view.health {
         text += &health.render(colours);
@@ -72,6 +75,15 @@ pub(super) async fn run(args: &StatusArgs, output: Output) -> Result<(), Failure
         text += &super::admin::replicas::table(&view.replicas);
     }
     print(&text)
+}
+
+/// The response to `GET /cluster` from a `lode server` that waits for missing disks, and knows nothing else yet.
+#[derive(Debug, Deserialize)]
+struct WaitingView {
+    #[serde(rename = "verdict")]
+    health: HealthStatus,
+    #[serde(rename = "awaited_disks")]
+    _awaited_disks: serde::de::IgnoredAny,
 }
 
 /// The response to `GET /cluster`.

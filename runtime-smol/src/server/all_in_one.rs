@@ -2,7 +2,8 @@
 //!
 //! A start has three phases. First the server reads its [`settings`], reserves its [`ports`] and [surveys](survey) its
 //! directories, which changes nothing. Then it [starts](mod@start) the disks and brings the catalog in line with them, and
-//! completes any [`adoption`] of MinIO's data. Only then does the API server answer, while the [`background`] tasks run beside it.
+//! completes any [`adoption`] of MinIO's data. If too many disks are missing for that, it [waits](waiting) and begins again.
+//! Only then does the API server answer, while the [`background`] tasks run beside it.
 
 mod adoption;
 mod announcement;
@@ -29,6 +30,7 @@ mod start;
 mod store;
 mod survey;
 mod systemd;
+mod waiting;
 mod watchdog;
 
 use std::future::pending;
@@ -38,7 +40,7 @@ use std::sync::Arc;
 use futures::FutureExt as _;
 use smol::future::or;
 
-use self::adoption::{Context, Stop};
+use self::adoption::Context;
 use self::announcement::Announcement;
 use self::background::BackgroundTasks;
 pub(crate) use self::disk_file::disk_in;
@@ -47,7 +49,8 @@ pub(crate) use self::mirroring::{belongs_to_mirror, is_mirrored, path_for_comman
 use self::ports::{Ports, StartStatus};
 use self::replacer::Replacer;
 use self::settings::{Settings, data_config};
-use self::start::{Started, start};
+use self::start::{Started, Stop, start};
+use self::waiting::Waiting;
 use crate::startup::args::{LogArgs, ServerArgs};
 use crate::startup::container::RunningServer;
 use crate::startup::declared_file;
@@ -69,13 +72,23 @@ pub(crate) fn run(args: &ServerArgs) -> Result<(), Failure> {
     // While this value lives, `lode` commands in the same container can find the server's addresses, and learn whether the
     // variables in MinIO's files apply to it.
     let _published = running.publish();
-    let disks = disks::bind(args, &settings, &process)?;
-    let starting =
-        |status: &StartStatus| start(Context { args, settings: &settings, process: &process, status }, disks);
-    match ports.while_starting(&settings, starting) {
-        Ok(started) => serve(args, &settings, ports, started, &process),
-        Err(Stop::Signal) => Ok(()),
-        Err(Stop::Failed(failure)) => Err(failure),
+    let mut waiting = Waiting::new(&settings);
+    loop {
+        let disks = disks::bind(args, &settings, &process)?;
+        let starting =
+            |status: &StartStatus| start(Context { args, settings: &settings, process: &process, status }, disks);
+        match ports.while_starting(&settings, starting) {
+            Ok(started) => {
+                drop(waiting);
+                return serve(args, &settings, ports, started, &process);
+            }
+            Err(Stop::MissingDisks(absence)) => waiting.wait(&absence, &ports, &process.shutdown),
+            Err(Stop::Signal) => return Ok(()),
+            Err(Stop::Failed(failure)) => return Err(failure),
+        }
+        if process.shutdown.is_requested() {
+            return Ok(());
+        }
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! | a server may               | with                                                                                   |
 //! |----------------------------|----------------------------------------------------------------------------------------|
-//! | take writes                | more than half of its disks, or half that include the catalog's                        |
+//! | start, and take writes     | more than half of its disks, or half that include the catalog's                        |
 //! | recover its catalog        | more filled disks than absent ones, if the others cannot hold all copies of an object  |
 //! | make disks of its folders  | filled disks that could take writes, if it replaces no more than the setting survives  |
 //!
@@ -56,6 +56,13 @@ impl DiskSet {
     pub fn takes_writes(&self, working: &BTreeSet<DiskId>) -> bool {
         let missing = self.missing(working).len();
         self.catalog.own().is_none_or(|own| may_write(working.len(), missing, working.contains(&own.disk)))
+    }
+
+    /// Whether a start may serve a catalog that is a single file. The absent disks may otherwise have recovered another one, and
+    /// gone on with that.
+    #[must_use]
+    pub fn may_serve(&self, attendance: &Attendance) -> bool {
+        attendance.is_enough || self.takes_writes(&attendance.working)
     }
 
     /// Whether a start may make disks of its empty folders. They may be places at which disks are yet to be mounted. `copies`

@@ -50,8 +50,18 @@ impl ReservedPort {
     /// Like [`serve_unavailable`](Self::serve_unavailable), for a reason that changes. A browser gets a page that reloads itself.
     #[doc(hidden)]
     pub async fn serve_status(&self, reason: impl Fn() -> String + Send + Sync + 'static, tls: Option<ServerTls>) {
+        self.serve(move || Notice { reason: reason(), cluster: None }, tls).await;
+    }
+
+    /// Like [`serve_unavailable`](Self::serve_unavailable), in the JSON of the HTTP API. `GET /cluster` gets `cluster`, so that
+    /// `lode status` works.
+    pub async fn serve_api_status(&self, reason: String, cluster: String, tls: Option<ServerTls>) {
+        self.serve(move || Notice { reason: reason.clone(), cluster: Some(cluster.clone()) }, tls).await;
+    }
+
+    async fn serve(&self, notice: impl Fn() -> Notice + Send + Sync + 'static, tls: Option<ServerTls>) {
         let Ok(listener) = self.listener.get_ref().try_clone().and_then(Async::new) else { return };
-        let handler = move |exchange: Exchange| respond(exchange, reason());
+        let handler = move |exchange: Exchange| respond(exchange, notice());
         let (executor, (_trigger, never)) = (Arc::new(Executor::new()), Shutdown::new());
         let threads = (Arc::clone(&executor), None);
         executor.run(serve_tls(listener, Arc::new(handler), Limits::default(), threads, never, tls)).await;
@@ -69,8 +79,15 @@ impl ReservedPort {
     }
 }
 
-async fn respond(exchange: Exchange, reason: String) {
-    let reason = reason.replace('&', "&amp;").replace('<', "&lt;");
+/// What clients are told instead of being served.
+struct Notice {
+    reason: String,
+    /// The body for `/cluster`, if this is the port of the HTTP API.
+    cluster: Option<String>,
+}
+
+async fn respond(exchange: Exchange, Notice { reason, cluster }: Notice) {
+    let escaped = reason.replace('&', "&amp;").replace('<', "&lt;");
     let unavailable = ResponseHead::new(StatusCode::ServiceUnavailable).header("retry-after", "5");
     let is_browser =
         exchange.headers().get("accept").is_some_and(|accepted| accepted.as_str().starts_with("text/html"));
@@ -78,9 +95,16 @@ async fn respond(exchange: Exchange, reason: String) {
         (ResponseHead::new(StatusCode::Ok), String::new())
     } else if is_browser {
         let head = unavailable.header("content-type", "text/html; charset=utf-8").header("refresh", "2");
-        (head, format!("{PAGE_START}<p role=\"status\">{reason}</p></main>\n"))
+        (head, format!("{PAGE_START}<p role=\"status\">{escaped}</p></main>\n"))
+    } else if let Some(cluster) = cluster {
+        if exchange.target().path() == b"/cluster" {
+            (ResponseHead::new(StatusCode::Ok).header("content-type", "application/json"), cluster)
+        } else {
+            let error = serde_json::json!({ "error": { "code": "catalog_unavailable", "message": reason } });
+            (unavailable.header("content-type", "application/json"), format!("{error}\n"))
+        }
     } else {
-        let error = format!("<Error><Code>ServiceUnavailable</Code><Message>{reason}</Message></Error>\n");
+        let error = format!("<Error><Code>ServiceUnavailable</Code><Message>{escaped}</Message></Error>\n");
         (unavailable.header("content-type", "application/xml"), error)
     };
     let _client_may_be_gone = exchange.respond(head.close(), body.as_bytes()).await;

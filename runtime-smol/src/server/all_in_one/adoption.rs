@@ -19,19 +19,13 @@ use self::progress::Reporter;
 use super::folder::{Dir, SYSTEM, cannot_write};
 use super::ports::StartStatus;
 use super::settings::Settings;
-use super::start::Started;
+use super::start::{Started, Stop};
 use super::survey::SurveyedDir;
 use crate::startup::args::ServerArgs;
 use crate::startup::failure::Failure;
 use crate::startup::serve::Process;
 use crate::volume::record::{self, RECORD_FILE};
 use crate::volume::{LocalVolume, VolumeOptions, activity, freeing};
-
-/// Why a start ends during an adoption.
-pub(super) enum Stop {
-    Signal,
-    Failed(Failure),
-}
 
 /// What is left to do once the store has started.
 pub(super) struct Prepared(Work);
@@ -49,12 +43,6 @@ pub(super) struct Context<'a> {
     pub(super) settings: &'a Settings,
     pub(super) process: &'a Process,
     pub(super) status: &'a StartStatus,
-}
-
-impl From<Failure> for Stop {
-    fn from(failure: Failure) -> Self {
-        Self::Failed(failure)
-    }
 }
 
 /// Checks that the server may start on these directories.

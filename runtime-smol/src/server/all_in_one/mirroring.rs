@@ -10,7 +10,7 @@
 //! | a disk has a `catalog.db` that the operator restored | continues with that file, and compares it with the disks         |
 //! | a member is current                                  | opens the mirror                                                 |
 //! | only an outdated copy is left                        | copies it to a single file, and compares that with the disks     |
-//! | too few disks are present to tell                    | opens one copy for reading                                       |
+//! | too few disks are present to tell, or to repair it   | opens one copy for reading, which is served only on request      |
 //! | no copy is left, or only with a damaged journal      | rebuilds the catalog                                             |
 
 mod commands;
@@ -136,7 +136,8 @@ pub(super) fn peek(store: &Store) -> Option<SqliteCatalog> {
     SqliteCatalog::open(mirror.file().name()).ok()
 }
 
-/// Continues with a single file that is made from this copy. Returns why the copy cannot be used, if it cannot.
+/// Continues with a single file that is made from this copy, or keeps the copy open for reading if too many disks are missing.
+/// Returns why the copy cannot be used, if it cannot.
 fn use_as_backup(
     store: &mut Store,
     survey: MirrorSurvey,
@@ -152,11 +153,9 @@ fn use_as_backup(
     if store.set.next_step(CatalogFile::Lost, fewest_copies, &store.attendance(options.missing_disks))
         == CatalogStep::Wait
     {
-        return Err(Failure::Start(format!(
-            "the catalog may be out of date, because {doubt}, and objects may have all their copies on the missing disks {}: \
-             reconnect them, or add --recover-without-missing-disks",
-            store.absent_names()
-        )));
+        tracing::warn!("the catalog may be out of date, because {doubt}");
+        store.mirror = Some(mirror);
+        return Ok(None);
     }
     tracing::warn!("the newest copy of the catalog is used like a backup, because {doubt}");
     if let Some(damage) = mirror.damage_of_outdated_copy() {
@@ -177,8 +176,7 @@ pub(super) fn arrange(
     options: StartOptions,
     form: Option<Redundancy>,
 ) -> Result<SqliteCatalog, Failure> {
-    if store.mirror.as_ref().is_some_and(Mirror::is_read_only) {
-        tracing::warn!("too few disks are present, so the catalog can only be read, and its copies stay as they are");
+    if store.may_be_outdated(options.missing_disks) {
         return Ok(catalog);
     }
     if store.mirror.is_none() {

@@ -7,13 +7,14 @@ use std::thread;
 use std::time::Duration;
 
 use async_io::Timer;
-use futures::future::join;
+use futures::future::{join, join3};
 use lode_core::routes::console::ConsolePlace;
 use lode_smol::base::shutdown::Shutdown;
 use lode_smol::node::start::{ReservedPort, StartError};
 use smol::future::or;
 
 use super::settings::Settings;
+use super::waiting::Absence;
 use crate::startup::args::PortAddress;
 use crate::startup::failure::Failure;
 use crate::startup::serve::{resolve, start_failed};
@@ -117,6 +118,23 @@ impl Ports {
             finish.request();
             done
         })
+    }
+
+    /// Answers all requests with 503 while the server waits for these disks. This never returns.
+    pub(super) async fn serve_absence(&self, settings: &Settings, absence: &Absence) {
+        let tell_clients = async |port: &ReservedPort| {
+            let reason = absence.for_clients();
+            port.serve_status(move || reason.clone(), settings.tls.clone()).await;
+        };
+        let on_website = async {
+            if let Some(port) = &self.website {
+                tell_clients(port).await;
+            }
+        };
+        let on_console =
+            self.console.serve_api_status(absence.for_operator(), absence.status_json(), settings.console_tls.clone());
+        join3(tell_clients(&self.s3), on_website, on_console).await;
+        std::future::pending().await
     }
 }
 

@@ -8,13 +8,14 @@ mod placement;
 mod progress;
 mod repair;
 
+use std::path::PathBuf;
+
 use async_io::Timer;
 use lode_core::catalog::query;
 use lode_core::catalog::stale::{CatalogId, CatalogStatus};
 use lode_core::data_server::disk_set::{CatalogFile, CatalogLoss, CatalogStart, CatalogStep, OwnCatalog};
 use lode_core::redundancy::copies::Copies;
 use lode_smol::catalog::Catalog;
-use lode_smol::catalog::sqlite::mirror::Mirror;
 use lode_smol::catalog::sqlite::{OpenError, SqliteCatalog};
 use lode_smol::http::client::HttpClient;
 use lode_smol::recovery;
@@ -24,7 +25,9 @@ pub(super) use self::placement::{best_disk, move_catalog_off_drained_disk, open_
 use self::progress::{Progress, REPORT_EVERY};
 use super::buckets::{self, BucketSpec};
 use super::redundancy::RequestedRedundancy;
+use super::start::Stop;
 use super::store::{Disk, MissingDisks, Store};
+use super::waiting::Absence;
 use crate::startup::failure::Failure;
 
 /// How many of a catalog's blobs are read to find out whether it belongs to the store.
@@ -59,8 +62,11 @@ pub(super) async fn recover(
     client: &HttpClient,
     options: StartOptions,
     buckets: &[BucketSpec],
-) -> Result<SqliteCatalog, Failure> {
+) -> Result<SqliteCatalog, Stop> {
     adopt_backup_on_other_disk(store)?;
+    if store.may_be_outdated(options.missing_disks) {
+        return open_outdated(store, options);
+    }
     let mut start = CatalogStart::default();
     if store.catalog_disk().is_some_and(|disk| disk.dir.is_check_required()) {
         check_for_damage(store, &mut start).await;
@@ -70,8 +76,8 @@ pub(super) async fn recover(
         require_check_at_next_start(store);
         let catalog = match open_or_repair(store, client, options, &mut start).await {
             Ok(catalog) => catalog,
-            Err(_) if check_for_damage(store, &mut start).await => continue,
-            Err(failure) => return Err(failure),
+            Err(Stop::Failed(_)) if check_for_damage(store, &mut start).await => continue,
+            Err(stop) => return Err(stop),
         };
         if let Err(error) = buckets::create(&catalog, buckets).await {
             if check_for_damage(store, &mut start).await {
@@ -83,6 +89,30 @@ pub(super) async fn recover(
         // The catalog may be on another disk now, and a check may have removed the marker.
         require_check_at_next_start(store);
         return Ok(catalog);
+    }
+}
+
+/// Opens a catalog that may be out of date, if the operator wants to rescue files. It is neither compared with the disks nor
+/// repaired, because that would make it a rival of the catalog on the missing disks.
+fn open_outdated(store: &Store, options: StartOptions) -> Result<SqliteCatalog, Stop> {
+    let path = catalog_to_open(store).filter(|_| options.missing_disks == MissingDisks::ReadOnly);
+    let path = path.ok_or_else(|| Stop::MissingDisks(Absence::with_outdated_catalog(store)))?;
+    tracing::warn!(
+        "serving an old state read-only: objects and access keys may have been changed or deleted on the missing disks {}",
+        store.absent_names()
+    );
+    // Opening a restored backup makes it look like any catalog, so the next start needs a marker.
+    if let Some(disk) = store.catalog_disk() {
+        disk.dir.detect_restore();
+    }
+    Ok(SqliteCatalog::open(&path).map_err(open_failed)?)
+}
+
+/// The path at which SQLite finds the catalog, unless its disk is gone.
+fn catalog_to_open(store: &Store) -> Option<PathBuf> {
+    match &store.mirror {
+        Some(mirror) => Some(mirror.file().name().to_owned()),
+        None => store.catalog_disk().map(|disk| disk.dir.catalog()),
     }
 }
 
@@ -134,8 +164,8 @@ async fn open_or_repair(
     client: &HttpClient,
     options: StartOptions,
     start: &mut CatalogStart,
-) -> Result<SqliteCatalog, Failure> {
-    let Some(own) = store.set.catalog.own() else { return create_first_catalog(store, options.redundancy).await };
+) -> Result<SqliteCatalog, Stop> {
+    let Some(own) = store.set.catalog.own() else { return Ok(create_first_catalog(store, options.redundancy).await?) };
     let is_restored = store.catalog_disk().is_some_and(|disk| disk.dir.detect_restore());
     loop {
         let found = match start.loss() {
@@ -148,20 +178,15 @@ async fn open_or_repair(
             FoundCatalog::Lost(_) => CatalogFile::Lost,
         };
         let step = store.set.next_step(file, options.copies, &store.attendance(options.missing_disks));
-        if step != CatalogStep::Use && store.mirror.as_ref().is_some_and(Mirror::is_read_only) {
-            return Err(Failure::Start(format!(
-                "the catalog is out of date, and cannot be repaired without the missing disks {}: reconnect them, or add \
-                 --recover-without-missing-disks",
-                store.absent_names()
-            )));
-        }
         if start.checks_before(step) && check_for_damage(store, start).await {
             continue;
         }
         let disks = store.disks.len();
         let repaired = match found {
             FoundCatalog::Opened { catalog, .. } if step == CatalogStep::Use => return Ok(catalog),
-            FoundCatalog::Lost(loss) if step == CatalogStep::Wait => return Err(too_many_absent(store, &loss)),
+            FoundCatalog::Lost(loss) if step == CatalogStep::Wait => {
+                return Err(Stop::MissingDisks(Absence::with_lost_catalog(store, &loss)));
+            }
             FoundCatalog::Opened { catalog, .. } => {
                 refuse_foreign_backup(store, &catalog, options).await?;
                 tracing::warn!("the catalog may be out of date: comparing it with {disks} disks");
@@ -177,17 +202,18 @@ async fn open_or_repair(
         if let Some(catalog) = repaired {
             return Ok(catalog);
         }
+        if store.may_be_outdated(options.missing_disks) {
+            return open_outdated(store, options);
+        }
     }
 }
 
 /// Opens the catalog, and compares it with what the disks remember.
 async fn open(store: &Store, own: OwnCatalog, client: &HttpClient) -> Result<FoundCatalog, Failure> {
-    let path = match (&store.mirror, store.catalog_disk()) {
-        (Some(mirror), _) => mirror.file().name().to_owned(),
-        (None, None) => return Ok(FoundCatalog::Lost(CatalogLoss::DiskGone)),
-        (None, Some(disk)) if disk.dir.lacks_catalog() => return Ok(FoundCatalog::Lost(CatalogLoss::FileGone)),
-        (None, Some(disk)) => disk.dir.catalog(),
-    };
+    let Some(path) = catalog_to_open(store) else { return Ok(FoundCatalog::Lost(CatalogLoss::DiskGone)) };
+    if store.catalog_disk().is_some_and(|disk| disk.dir.lacks_catalog()) {
+        return Ok(FoundCatalog::Lost(CatalogLoss::FileGone));
+    }
     let catalog = match SqliteCatalog::open(&path) {
         Err(OpenError::NotACatalog { .. }) => {
             return Ok(FoundCatalog::Lost(CatalogLoss::Damaged("it is not a Lode catalog".to_owned())));
@@ -251,12 +277,4 @@ pub(super) async fn check_moved_to(catalog: &dyn Catalog, id: CatalogId) -> Resu
          --to`",
         catalog.place()
     )))
-}
-
-fn too_many_absent(store: &Store, loss: &CatalogLoss) -> Failure {
-    Failure::Start(format!(
-        "the catalog is lost, because {loss}, and objects may have all their copies on the missing disks {}: reconnect \
-         them, or add --recover-without-missing-disks",
-        store.absent_names()
-    ))
 }

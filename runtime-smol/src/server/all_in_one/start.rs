@@ -8,12 +8,13 @@ use lode_core::cluster::wire::DiskOwner;
 use lode_core::data_server::disk_set::CatalogWatch;
 use lode_core::redundancy::erasure::Redundancy;
 use lode_smol::catalog::sqlite::SqliteCatalog;
+use lode_smol::catalog::sqlite::mirror::Mirror;
 use lode_smol::data::Disks;
 use lode_smol::node::audit::AuditLog;
 use lode_smol::recovery::owner_of_new_disks;
 use smol::future::or;
 
-use super::adoption::{self, Context, Stop};
+use super::adoption::{self, Context};
 use super::bucket_folders::BucketFolders;
 use super::disks::RunningDisks;
 use super::kept_key::{self, ChosenRootKey};
@@ -21,6 +22,7 @@ use super::recovery::{self, StartOptions};
 use super::settings::{Settings, data_config};
 use super::store::{MissingDisks, Store};
 use super::survey::SurveyedDir;
+use super::waiting::Absence;
 use super::watchdog::{Watchdog, Watched};
 use super::{mirroring, new_disks, redundancy, survey};
 use crate::server::shared::open_audit_log;
@@ -43,11 +45,25 @@ pub(super) struct Started {
     pub(super) audit: Option<Arc<AuditLog>>,
 }
 
+/// Why a start ends without a running store.
+pub(super) enum Stop {
+    Signal,
+    /// The start can be repeated when a disk has returned.
+    MissingDisks(Absence),
+    Failed(Failure),
+}
+
+impl From<Failure> for Stop {
+    fn from(failure: Failure) -> Self {
+        Self::Failed(failure)
+    }
+}
+
 /// Starts the store, and imports MinIO's data if the operator has asked for that.
 pub(super) fn start(context: Context<'_>, disks: Disks) -> Result<Started, Stop> {
     let surveyed = survey::survey_all(&context.settings.folders)?;
     let prepared = adoption::prepare(context, &surveyed)?;
-    let started = start_store(context.args, context.settings, surveyed, disks, context.process)?.ok_or(Stop::Signal)?;
+    let started = start_store(context.args, context.settings, surveyed, disks, context.process)?;
     if let Err(stop) = prepared.run(context, &started) {
         started.disks.stop();
         if let Some(catalog) = &started.catalog.catalog {
@@ -58,14 +74,13 @@ pub(super) fn start(context: Context<'_>, disks: Disks) -> Result<Started, Stop>
     Ok(started)
 }
 
-/// Returns `None` if a signal has interrupted the recovery of the catalog.
 fn start_store(
     args: &ServerArgs,
     settings: &Settings,
     surveyed: Vec<SurveyedDir>,
     mut disks: Disks,
     process: &Process,
-) -> Result<Option<Started>, Failure> {
+) -> Result<Started, Stop> {
     // These checks come before any directory becomes a disk, so that a refused start creates nothing.
     let mut store = Store::plan(surveyed, settings.catalog_kind())?;
     settings.redundancy.check_disk_count(&store)?;
@@ -91,9 +106,17 @@ fn start_store(
             let options = start_options(args, settings, &store);
             mirroring::open(&mut store, &settings.mirror, options)?;
             let recovering = recovery::recover(&mut store, disks.client(), options, &settings.buckets);
-            let interrupted = process.shutdown.requested().map(|()| None);
-            let Some(recovered) = smol::block_on(or(interrupted, recovering.map(Some))) else { return Ok(None) };
-            let catalog = recovered?;
+            let interrupted = process.shutdown.requested().map(|()| Err(Stop::Signal));
+            let recovered = smol::block_on(or(interrupted, recovering));
+            let catalog = match recovered {
+                Err(stop @ Stop::MissingDisks(_)) => {
+                    // The next attempt needs the locks of the disks.
+                    store.mirror.iter().for_each(Mirror::stop);
+                    disks.stop();
+                    return Err(stop);
+                }
+                recovered => recovered?,
+            };
             // If this fails because the catalog is damaged, the watchdog finds that out.
             let forms = smol::block_on(redundancy::read_settings(&catalog)).ok();
             let without_setting = Redundancy::Copies(options.copies.among(store.set.disks.len()));
@@ -115,7 +138,7 @@ fn start_store(
     store.check_identities()?;
     let root = kept_key::choose_and_save(&mut store, settings.root.clone())?;
     let redundancy = catalog.and_then(|catalog| smol::block_on(settings.redundancy.read_and_compare(&store, catalog)));
-    Ok(Some(Started { store, disks, catalog: opened, watchdog, redundancy, root, bucket_folders, audit }))
+    Ok(Started { store, disks, catalog: opened, watchdog, redundancy, root, bucket_folders, audit })
 }
 
 /// Opens the catalog that several machines share, and tells the disks which store they belong to. Returns `None` on one machine.
@@ -160,10 +183,17 @@ fn start_watchdog(
 }
 
 fn start_options(args: &ServerArgs, settings: &Settings, store: &Store) -> StartOptions {
+    let missing_disks = if args.disks.recover_without_missing_disks {
+        MissingDisks::GiveUp
+    } else if args.disks.read_only_without_missing_disks {
+        MissingDisks::ReadOnly
+    } else {
+        MissingDisks::Wait
+    };
     StartOptions {
         copies: settings.copies(store),
         redundancy: settings.redundancy,
-        missing_disks: if args.disks.recover_without_missing_disks { MissingDisks::GiveUp } else { MissingDisks::Wait },
+        missing_disks,
         accepts_foreign_backup: args.disks.accept_foreign_backup,
     }
 }

@@ -79,11 +79,13 @@ pub(super) enum CatalogKind {
     Shared,
 }
 
-/// What to do if objects may exist only on missing disks.
+/// What to do if objects, or a newer catalog, may exist only on missing disks.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum MissingDisks {
-    /// Refuse to start until the disks are back.
+    /// Serve nothing until the disks are back.
     Wait,
+    /// Serve what a catalog on the other disks lists, as `--read-only-without-missing-disks` asks.
+    ReadOnly,
     /// Continue without them, as `--recover-without-missing-disks` asks.
     GiveUp,
 }

@@ -250,12 +250,20 @@ pub(crate) struct DiskArgs {
     #[arg(long, value_name = "SIZE", value_parser = bytes)]
     pub(crate) scrub_rate: Option<ByteSize>,
 
-    /// Rebuild a lost catalog, or replace disks with empty directories, even if some objects may exist only on missing disks
+    /// Do not wait for missing disks, even if they may have a newer catalog, or the only copies of some objects
     ///
-    /// Until one of those disks returns, such objects are missing. If only those disks recorded an overwrite or a deletion, the
+    /// The server recovers its catalog from the other disks, and replaces disks with empty directories.
+    /// Until one of the missing disks returns, such objects are missing. If only those disks recorded an overwrite or a deletion, the
     /// object has its old content.
     #[arg(long)]
     pub(crate) recover_without_missing_disks: bool,
+
+    /// Serve the old state read-only instead of waiting for missing disks, so that you can rescue files
+    ///
+    /// Overwritten and deleted objects may be served, newer ones may be missing, and deleted access keys may work. Keep your
+    /// applications away, for example with --address 127.0.0.1:9100.
+    #[arg(long, conflicts_with = "recover_without_missing_disks")]
+    pub(crate) read_only_without_missing_disks: bool,
 
     /// Restore a catalog backup even if it names none of the store's disks
     ///

@@ -51,7 +51,9 @@ fn a_missing_disk_is_complained_of_until_it_is_replaced() {
 
     // One of three disks is not enough for a write.
     let second = store.folders.remove(1);
+    store.options.push("--read-only-without-missing-disks".into());
     store.start();
+    store.options.pop();
     assert_holds(&store, 0..15);
     let _ = store.send("PUT", "/photos/refused", "").expect(503);
     store.stop();

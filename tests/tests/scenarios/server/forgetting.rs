@@ -23,6 +23,7 @@ fn a_coded_object_would_be_lost_only_with_more_disks_than_it_has_parity_shards()
     let catalog = store.catalog_folder();
     store.folders.swap(0, catalog);
     let dead = id_of(&store, 3);
+    store.options.push("--read-only-without-missing-disks".into());
     for disks in [2, 1] {
         store.stop();
         store.folders.truncate(disks);

@@ -9,11 +9,9 @@ use super::disks::id_of;
 use super::{assert_holds, assert_says, await_copies, fill, filled, filled_with, printed};
 
 #[track_caller]
-fn assert_needs_the_word(store: &mut OneMachine) {
-    store.spawn();
-    wait::until_true(LIMIT, "the start ends", || !store.process().is_alive() || store.printed().contains("API:"));
-    assert_says(&store.log(), &["--recover-without-missing-disks"]);
-    assert_eq!(store.process().wait(LIMIT).code(), Some(1));
+fn assert_waits(store: &mut OneMachine) {
+    assert_says(&store.start_waiting(), &["--recover-without-missing-disks"]);
+    store.stop();
 }
 
 /// A store whose first folder has the catalog.
@@ -37,7 +35,7 @@ fn the_disks_of_a_mirror_do_not_go_on_alone_in_turn() {
     store.stop();
     // It would answer 404 for that object.
     store.folders = vec![both[1 - catalog].clone()];
-    assert_needs_the_word(&mut store);
+    assert_waits(&mut store);
     store.folders = both;
     store.start();
     assert_holds(&store, 0..11);
@@ -45,12 +43,15 @@ fn the_disks_of_a_mirror_do_not_go_on_alone_in_turn() {
 
 #[test]
 #[ignore = "needs curl"]
-fn fewer_than_half_of_the_disks_only_read_until_others_are_forgotten() {
+fn fewer_than_half_of_the_disks_wait_and_then_only_read_until_others_are_forgotten() {
     let mut store = with_copies(5, 3);
     store.stop();
     let dead = id_of(&store, 4);
     store.folders.truncate(2);
+    assert_waits(&mut store);
+    store.options.push("--recover-without-missing-disks".into());
     store.start();
+    store.options.pop();
     assert_says(&store.log(), &["nothing can be written"]);
     for (method, target) in [("PUT", "/photos/refused"), ("DELETE", "/photos/0"), ("PUT", "/bucket")] {
         assert_says(&store.send(method, target, "").expect(503).text(), &["2 of its 5 disks", "lode forget"]);
@@ -86,7 +87,8 @@ fn more_empty_folders_than_the_setting_survives_are_left_alone() {
     for (folder, away) in &unmounted {
         fs::rename(folder, away).and_then(|()| fs::create_dir(folder)).expect("it can be moved");
     }
-    assert_needs_the_word(&mut store);
+    let (status, log) = store.refusal();
+    assert!(status == Some(1) && log.contains("--recover-without-missing-disks"), "{log}");
     for (folder, away) in &unmounted {
         fs::rename(away, folder).expect("the folder is still empty");
     }
@@ -121,7 +123,7 @@ fn a_new_disk_counts_for_a_recovery_once_it_is_filled() {
     store.start();
     store.stop();
     store.folders = all[1..4].to_vec();
-    assert_needs_the_word(&mut store);
+    assert_waits(&mut store);
 
     // The disk that was away still counts on the replaced one, so repairs wait for that.
     store.options.extend(["--repair-after", "3s"].map(Into::into));

@@ -101,7 +101,8 @@ fn a_weak_setting_makes_a_recovery_wait_for_fewer_absent_disks() {
     set(&store, &["1", "--bucket", "photos", "--yes"]);
     store.stop();
     let away = store.folders.remove(store.catalog_folder());
-    assert_says(&store.refusal().1, &["--recover-without-missing-disks"]);
+    assert_says(&store.start_waiting(), &["--recover-without-missing-disks"]);
+    store.stop();
     store.folders.push(away);
     store.start();
     assert_holds(&store, 0..10);

@@ -107,7 +107,7 @@ impl MirroredDisks {
         if self.given.lock().is_err_and(|error| error.kind() == ErrorKind::WouldBlock) {
             return Err(Failure::Start(format!(
                 "a server or another command uses {}, and does not offer its mirrored catalog there: try again later. If the \
-                 server lacks a majority of its disks, stop it first. If only this disk has failed, name another one",
+                 server only reads without its missing disks, stop it first. If only this disk has failed, name another one",
                 self.given
             )));
         }
@@ -123,7 +123,11 @@ impl MirroredDisks {
         let opened = match survey.decide() {
             StartDecision::Open(opening) => survey.open(opening, Purpose::Command, shown_path),
             StartDecision::ReadOnly(copy) => {
-                remark("warning: too few disks of the store are present, so the catalog may be out of date");
+                remark(&format!(
+                    "warning: the catalog may be out of date, and cannot be changed, because the disks {} are missing. \
+                     Reconnect them, or start `lode server` once with --recover-without-missing-disks if they are lost",
+                    store.absent_names()
+                ));
                 survey.open_read_only(copy, Purpose::Command, shown_path)
             }
             StartDecision::Outdated(..) | StartDecision::Damaged | StartDecision::Lost => return Err(needs_a_start()),
@@ -134,8 +138,8 @@ impl MirroredDisks {
 
 fn needs_a_start() -> Failure {
     Failure::Start(
-        "the mirrored catalog may be out of date, or its disks are missing: start `lode server` with all disks once, which repairs \
-         it, and run this command again"
+        "the mirrored catalog may be out of date, or its disks are missing: first start `lode server` once, which repairs it. \
+         Give it all disks, or --recover-without-missing-disks if some are lost"
             .to_owned(),
     )
 }

@@ -21,12 +21,14 @@ use lode_smol::http::client::{HttpClient, Request as HttpRequest};
 use lode_smol::recovery::{self, AskError, Recoverer, new_id};
 use serde::Deserialize;
 
+use super::StartOptions;
 use super::placement::{begin_catalog, best_disk, finish_catalog};
 use super::progress::RecoveryProgress;
-use super::{StartOptions, too_many_absent};
 use crate::server::all_in_one::folder::write_failed;
 use crate::server::all_in_one::redundancy;
+use crate::server::all_in_one::start::Stop;
 use crate::server::all_in_one::store::{MissingDisks, Store};
+use crate::server::all_in_one::waiting::Absence;
 use crate::startup::failure::Failure;
 use crate::startup::progress::counted;
 use crate::startup::recovery_report::{Report, Reporter, listed, versions};
@@ -85,7 +87,7 @@ pub(super) async fn rebuild(
     client: &HttpClient,
     loss: &CatalogLoss,
     options: StartOptions,
-) -> Result<Option<SqliteCatalog>, Failure> {
+) -> Result<Option<SqliteCatalog>, Stop> {
     let new = begin_catalog(store)?;
     let Some(Recovered { fewest_copies, report, .. }) =
         recover_from_disks(store, client, &new.catalog, options).await?
@@ -95,7 +97,7 @@ pub(super) async fn rebuild(
     // The decision to rebuild was made without the settings. With fewer copies, the same missing disks may be too many.
     let step = store.set.next_step(CatalogFile::Lost, fewest_copies, &store.attendance(options.missing_disks));
     if step == CatalogStep::Wait {
-        return Err(too_many_absent(store, loss));
+        return Err(Stop::MissingDisks(Absence::with_lost_catalog(store, loss)));
     }
     // The first start may have ended just before its catalog was finished, so the store may still lack its first setting.
     if store.missing().is_empty() {

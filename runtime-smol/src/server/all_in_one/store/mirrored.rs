@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use lode_core::base::address::DiskId;
 use lode_smol::catalog::sqlite::mirror::Series;
 
-use super::{Disk, Store};
+use super::{Disk, MissingDisks, Store};
 use crate::server::all_in_one::disk_file::Mirroring;
 use crate::startup::failure::Failure;
 
@@ -54,6 +54,14 @@ impl Store {
         match &self.mirror {
             Some(mirror) => !mirror.is_read_only() && self.disks.len() >= self.missing().len(),
             None => self.set.takes_writes(&self.working()),
+        }
+    }
+
+    /// Whether the working disks have a catalog, but the missing ones may have a newer one.
+    pub(in crate::server::all_in_one) fn may_be_outdated(&self, missing_disks: MissingDisks) -> bool {
+        match &self.mirror {
+            Some(mirror) => mirror.is_read_only(),
+            None => !self.is_single_catalog_lost() && !self.set.may_serve(&self.attendance(missing_disks)),
         }
     }
 

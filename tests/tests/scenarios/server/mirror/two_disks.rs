@@ -1,36 +1,94 @@
-//! Of two disks, only the tie-breaker may write alone. In a new store, that is the first directory.
+//! Of two disks, only the tie-breaker may start alone. In a new store, that is the first directory.
 
+use std::fs;
+use std::process::Command;
+
+use lode_tests::base::wait;
 use lode_tests::disks::folder;
-use lode_tests::server::OneMachine;
+use lode_tests::server::{LIMIT, OneMachine};
 use serde_json::Value;
 
 use super::{RECONCILED, assert_no_recovery, await_members};
+use crate::server::disks::id_of;
 use crate::server::{assert_holds, assert_says, await_copies, fill, filled_with, printed};
 
-/// A store on two disks that was restarted without the one at this position.
-fn restarted_without(lost: usize) -> OneMachine {
+const READ_ONLY: &str = "--read-only-without-missing-disks";
+
+/// A stopped store on two disks, both of which have the catalog and all objects.
+fn stopped() -> OneMachine {
     let mut store = filled_with(2, &["--catalog-copies", "2"]);
     await_members(&store, 2);
     await_copies(&store, 2);
     store.stop();
-    folder::remove(&store.folders[lost]);
-    store.start();
-    assert_no_recovery(&store);
     store
 }
 
 #[test]
 #[ignore = "needs curl"]
-fn the_tie_breaker_goes_on_alone() {
-    let store = restarted_without(1);
+fn the_tie_breaker_goes_on_alone_and_the_disk_that_was_away_waits_for_it() {
+    let mut store = stopped();
+    let tie_breaker = id_of(&store, 0);
+    let unplugged = store.scratch.join("unplugged");
+    fs::rename(&store.folders[1], &unplugged).unwrap();
+    store.start();
+    assert_no_recovery(&store);
     fill(&store, 10..11);
+    let _ = store.send("DELETE", "/photos/0", "").expect(204);
+    store.stop();
+    fs::rename(&unplugged, &store.folders[1]).unwrap();
+    fs::rename(&store.folders[0], &unplugged).unwrap();
+
+    store.start_waiting();
+    for target in ["/photos/0", "/photos/10", "/minio/health/ready"] {
+        assert_says(&store.send("GET", target, "").expect(503).text(), &[&tie_breaker]);
+    }
+    let _ = store.send("GET", "/minio/health/live", "").expect(200);
+    let folder = store.folders[0].display().to_string();
+    assert_says(&printed(&store.lode(&["status"])), &["CRITICAL", &tie_breaker, &folder, READ_ONLY]);
+
+    fs::rename(&unplugged, &store.folders[0]).unwrap();
+    wait::until_true(LIMIT, "the server goes on", || store.printed().contains("API:"));
+    assert_holds(&store, 1..11);
+    let _ = store.send("GET", "/photos/0", "").expect(404);
+}
+
+#[test]
+#[ignore = "a variation of another test: tests/run --all"]
+fn a_copy_that_its_own_disk_knows_to_be_stale_waits_too_and_can_be_read() {
+    let mut store = stopped();
+    let site = store.folders[1].join("lode.sys/catalog-mirror");
+    let earlier = store.scratch.join("earlier");
+    printed(&Command::new("cp").arg("-aT").args([&site, &earlier]).output().unwrap());
+    store.start();
+    fill(&store, 10..11);
+    store.stop();
+    folder::remove(&site);
+    fs::rename(&earlier, &site).unwrap();
+    folder::remove(&store.folders[0]);
+
+    assert_says(&store.start_waiting(), &["--recover-without-missing-disks"]);
+    store.stop();
+    store.options.push(READ_ONLY.into());
+    store.start();
+    assert_holds(&store, 0..10);
+    assert_says(&printed(&store.lode(&["ls", "s3://photos/"])), &["9"]);
+    assert_says(&printed(&store.lode(&["status"])), &["CRITICAL", "--recover-without-missing-disks"]);
+    store.stop();
+
+    store.options.pop();
+    store.options.push("--recover-without-missing-disks".into());
+    store.start();
     assert_holds(&store, 0..11);
 }
 
 #[test]
 #[ignore = "needs curl"]
-fn without_the_tie_breaker_the_store_only_reads_until_it_is_recovered() {
-    let mut store = restarted_without(0);
+fn without_the_tie_breaker_the_store_only_reads_on_request_until_it_is_recovered() {
+    let mut store = stopped();
+    folder::remove(&store.folders[0]);
+    store.options.push(READ_ONLY.into());
+    store.start();
+    assert_no_recovery(&store);
     for (method, target) in [("PUT", "/photos/refused"), ("DELETE", "/photos/0"), ("PUT", "/bucket")] {
         let _ = store.send(method, target, "").expect(503);
     }
@@ -44,6 +102,7 @@ fn without_the_tie_breaker_the_store_only_reads_until_it_is_recovered() {
     }
     store.stop();
 
+    store.options.pop();
     store.options.push("--recover-without-missing-disks".into());
     store.start();
     assert_says(&store.log(), &[RECONCILED]);

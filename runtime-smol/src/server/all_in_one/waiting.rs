@@ -1,0 +1,170 @@
+//! Waits for the missing disks of a store whose start cannot know that its catalog is current.
+//!
+//! The server holds only its ports meanwhile, and starts from the beginning when a disk has returned.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::thread;
+use std::time::Duration;
+
+use async_io::Timer;
+use lode_core::api_server::verdict::Cause;
+use lode_core::base::address::DiskId;
+use lode_core::data_server::disk_set::CatalogLoss;
+use lode_smol::base::shutdown::Shutdown;
+use rustix::fs::Access;
+use serde_json::json;
+use smol::channel::{Receiver, Sender};
+use smol::future::or;
+
+use super::disk_file::disk_in;
+use super::folder::Dir;
+use super::ports::Ports;
+use super::settings::Settings;
+use super::store::Store;
+use super::systemd;
+
+const POLL_PERIOD: Duration = Duration::from_millis(500);
+
+/// Disks are mounted one after the other, and one that comes after the start is not used. So this must pass without another one.
+const SETTLE_TIME: Duration = Duration::from_secs(10);
+
+/// How often systemd is told that the start goes on.
+const REMINDER_PERIOD: Duration = Duration::from_secs(60);
+
+/// The disks without which a start cannot go on.
+pub(super) struct Absence {
+    /// The last directory of each.
+    disks: BTreeMap<DiskId, String>,
+    /// Why the catalog is lost. `None` if there is one that may be out of date.
+    loss: Option<CatalogLoss>,
+}
+
+impl Absence {
+    pub(super) fn with_outdated_catalog(store: &Store) -> Self {
+        let working = store.working();
+        let absent = store.set.disks.iter().filter(|(disk, _)| !working.contains(disk));
+        Self { disks: absent.map(|(disk, place)| (*disk, place.folder.clone())).collect(), loss: None }
+    }
+
+    pub(super) fn with_lost_catalog(store: &Store, loss: &CatalogLoss) -> Self {
+        Self { loss: Some(loss.clone()), ..Self::with_outdated_catalog(store) }
+    }
+
+    /// This names no paths, because anybody may read it.
+    pub(super) fn for_clients(&self) -> String {
+        let disks: Vec<_> = self.disks.keys().map(DiskId::to_string).collect();
+        format!("The server waits for the missing disks {}. `lode status` says what to do.", disks.join(", "))
+    }
+
+    pub(super) fn for_operator(&self) -> String {
+        format!("{} {}", self.summary(), self.remedy())
+    }
+
+    /// The part of `GET /cluster` that is known without a catalog.
+    pub(super) fn status_json(&self) -> String {
+        let finding = json!({
+            "cause": Cause::DiskMissing.as_str(),
+            "severity": "critical",
+            "server": null,
+            "summary": self.summary(),
+            "remedy": self.remedy(),
+        });
+        let disks = self.disks.iter().map(|(disk, folder)| json!({ "address": disk.to_string(), "folder": folder }));
+        json!({ "verdict": [finding], "awaited_disks": disks.collect::<Vec<_>>() }).to_string()
+    }
+
+    fn summary(&self) -> String {
+        let disks: Vec<_> = self.disks.iter().map(|(disk, folder)| format!("{disk} ({folder})")).collect();
+        let reason = match &self.loss {
+            Some(loss) => format!("The catalog is lost, because {loss}, and objects may exist only on those disks."),
+            None => "They may hold changes that the other disks lack.".to_owned(),
+        };
+        format!("The server waits for the missing disks {}, and answers 503. {reason}", disks.join(", "))
+    }
+
+    fn remedy(&self) -> String {
+        let rescue = match self.loss {
+            Some(_) => "",
+            None => " To rescue files from the old state, restart it with `--read-only-without-missing-disks`.",
+        };
+        format!(
+            "Mount them at directories that the server was given, and it continues by itself. If they are lost, restart it \
+             with `--recover-without-missing-disks`.{rescue}"
+        )
+    }
+}
+
+/// Watches the server's directories from the first wait on, until it is dropped.
+pub(super) struct Waiting<'a> {
+    settings: &'a Settings,
+    /// Gets each disk that appears. One that appears and still does not work is not reported again, so it causes only one attempt.
+    arrivals: Option<Receiver<DiskId>>,
+}
+
+impl<'a> Waiting<'a> {
+    pub(super) const fn new(settings: &'a Settings) -> Self {
+        Self { settings, arrivals: None }
+    }
+
+    /// Answers clients with 503, until disks have returned or the server is to stop. This blocks.
+    pub(super) fn wait(&mut self, absence: &Absence, ports: &Ports, shutdown: &Shutdown) {
+        let settings = self.settings;
+        let arrivals = self.arrivals.get_or_insert_with(|| watch_all(settings));
+        let message = absence.for_operator();
+        tracing::error!("{message}");
+        let remind_systemd = async {
+            loop {
+                systemd::still_starting(&message);
+                Timer::after(REMINDER_PERIOD).await;
+            }
+        };
+        let answering = or(ports.serve_absence(settings, absence), remind_systemd);
+        let returning = await_return(arrivals, absence.disks.keys().copied().collect());
+        smol::block_on(or(or(shutdown.requested(), returning), answering));
+    }
+}
+
+/// Waits until all of these disks are back, or some of them are and no more follow.
+async fn await_return(arrivals: &Receiver<DiskId>, mut missing: BTreeSet<DiskId>) {
+    let mut settled = Timer::never();
+    loop {
+        let has_settled = async {
+            (&mut settled).await;
+            None
+        };
+        let Some(disk) = or(async { arrivals.recv().await.ok() }, has_settled).await else { return };
+        if missing.remove(&disk) {
+            tracing::info!("{disk} is back");
+            if missing.is_empty() {
+                return;
+            }
+            settled = Timer::after(SETTLE_TIME);
+        }
+    }
+}
+
+/// Each directory gets a thread of its own, because a failing disk may block it forever.
+fn watch_all(settings: &Settings) -> Receiver<DiskId> {
+    let (sender, arrivals) = smol::channel::unbounded();
+    for folder in &settings.folders {
+        let folder = folder.clone();
+        let sender = sender.clone();
+        thread::spawn(move || watch(&folder, &sender));
+    }
+    arrivals
+}
+
+fn watch(folder: &Path, arrivals: &Sender<DiskId>) {
+    let system = Dir::unresolved(folder).system();
+    let mut last = None;
+    while !arrivals.is_closed() {
+        // A file system that has become read-only still shows its disk, but counts as failed until it is mounted again.
+        let found = disk_in(folder).filter(|_| rustix::fs::access(&system, Access::WRITE_OK).is_ok());
+        if let Some(disk) = found.filter(|_| found != last) {
+            _ = arrivals.try_send(disk);
+        }
+        last = found;
+        thread::sleep(POLL_PERIOD);
+    }
+}
