@@ -68,6 +68,7 @@ pub struct ApiServerBuilder {
     is_catalog_mirrored: bool,
     catalog_scrub: Option<CatalogScrub>,
     replace_disk: Option<Arc<node::ReplaceDisk>>,
+    erase_secrets: Option<Arc<node::EraseSecrets>>,
     external_cas: ExternalCas,
     providers: Vec<Provider>,
     targets: Vec<Target>,
@@ -112,6 +113,7 @@ impl ApiServer {
             is_catalog_mirrored: false,
             catalog_scrub: None,
             replace_disk: None,
+            erase_secrets: None,
             external_cas: ExternalCas::default(),
             providers: Vec::new(),
             targets: Vec::new(),
@@ -357,6 +359,17 @@ impl ApiServerBuilder {
     #[must_use]
     pub fn replace_disk(mut self, replace: impl Fn(DiskId) -> Result<DiskId, String> + Send + Sync + 'static) -> Self {
         self.replace_disk = Some(Arc::new(replace));
+        self
+    }
+
+    /// Calls `erase` with each disk that an operator removes from the cluster, before the operator is answered. It may block. It
+    /// returns anything that the operator should know, or else why the disk still holds secrets and what to do.
+    #[must_use]
+    pub fn erase_secrets(
+        mut self,
+        erase: impl Fn(DiskId) -> Result<Option<String>, String> + Send + Sync + 'static,
+    ) -> Self {
+        self.erase_secrets = Some(Arc::new(erase));
         self
     }
 

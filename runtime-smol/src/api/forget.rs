@@ -49,6 +49,11 @@ struct ReplacedBody {
 struct ForgottenBody<'a> {
     /// The data servers that have not recorded the removal, because they are away or have failed.
     not_told: Vec<&'a str>,
+    /// Why a drained disk still holds secrets, and what to do.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    secrets_remain: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    note: Option<String>,
 }
 
 /// One page of the search for versions that cannot be read without a server.
@@ -164,7 +169,12 @@ async fn forget(engine: &Engine<Node>, server: &ServerAddress) -> Reply {
     let failed = tell_former(&engine.own.client, &servers, &BTreeSet::from([server.clone()])).await;
     let away = all.iter().filter(|other| !servers.contains(other));
     let untold: Vec<_> = away.chain(failed.iter().map(|(other, _)| other)).map(ServerAddress::as_str).collect();
-    Reply::json(StatusCode::Ok, &ForgottenBody { not_told: untold })
+    let erased = match engine.own.erase_secrets.clone().zip(server.disk()) {
+        Some((erase, disk)) => smol::unblock(move || erase(disk)).await,
+        None => Ok(None),
+    };
+    let note = erased.clone().unwrap_or_default();
+    Reply::json(StatusCode::Ok, &ForgottenBody { not_told: untold, secrets_remain: erased.err(), note })
 }
 
 /// One page of the versions that the catalog lists on this server, and which of them are lost without it.

@@ -33,6 +33,9 @@ use lode_core::catalog::target::Target;
 /// Time limit for the check whether the catalog answers.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(1);
 
+/// See [`erase_secrets`](super::ApiServerBuilder::erase_secrets).
+pub(super) type EraseSecrets = dyn Fn(DiskId) -> Result<Option<String>, String> + Send + Sync;
+
 /// See [`replace_disk`](super::ApiServerBuilder::replace_disk).
 pub(super) type ReplaceDisk = dyn Fn(DiskId) -> Result<DiskId, String> + Send + Sync;
 
@@ -46,6 +49,7 @@ pub(crate) struct Node {
     pub(super) sharing: Option<Sharing>,
     pub(super) catalog_scrub: Option<CatalogScrub>,
     pub(super) replace_disk: Option<Arc<ReplaceDisk>>,
+    pub(super) erase_secrets: Option<Arc<EraseSecrets>>,
     /// How many requests to the catalog have looked up versions.
     pub(super) catalog_reads: AtomicU64,
     /// The memory budget for buffered bodies.

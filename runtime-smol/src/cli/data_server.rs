@@ -108,15 +108,14 @@ impl DataServer<'_> {
         mirror["tie_breaker"] == disk || copies.any(|copy| copy["disk"] == disk)
     }
 
-    /// Tells the other data servers that this one, which is drained, has left. Returns those that could not be told. API
+    /// Tells the other data servers that this one, which is drained, has left. API
     /// servers do this by themselves, but only if the server still runs when they next check it.
     ///
     /// # Errors
     /// If this server or the API server does not answer.
-    pub(super) async fn end_membership(&self) -> Result<Vec<String>, Failure> {
+    pub(super) async fn end_membership(&self) -> Result<Forgotten, Failure> {
         let Client::Direct(client) = &self.client else {
-            let forgotten: Forgotten = self.request(Method::Post, Maintenance::Forget).await?;
-            return Ok(forgotten.not_told);
+            return self.request(Method::Post, Maintenance::Forget).await;
         };
         // The others know this server by the address that it advertises, which may differ from the one that the user gave.
         let advertised: String = request_json(client, Method::Get, HEARTBEAT_TARGET).await?;
@@ -130,7 +129,8 @@ impl DataServer<'_> {
             servers.push(self.address.clone());
         }
         let failed = tell_former(client.http(), &servers, &BTreeSet::from([advertised])).await;
-        Ok(failed.into_iter().map(|(server, _)| server.to_string()).collect())
+        let not_told = failed.into_iter().map(|(server, _)| server.to_string()).collect();
+        Ok(Forgotten { not_told, ..Forgotten::default() })
     }
 
     /// Sends the request. If the server turns out not to be a data server, the error says so.

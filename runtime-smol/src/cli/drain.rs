@@ -9,7 +9,7 @@ use lode_core::routes::maintenance::Maintenance;
 use serde::{Deserialize, Serialize};
 
 use super::data_server::{DataServer, Route};
-use super::forget::warn_about_unnotified;
+use super::forget::{Forgotten, warn_about_unnotified};
 use crate::startup::args::DrainArgs;
 use crate::startup::failure::Failure;
 use crate::startup::output::{Output, remark, to_json};
@@ -37,6 +37,9 @@ struct Report {
 #[derive(Serialize)]
 struct DrainJson<'a> {
     server: &'a str,
+    /// Why the disk still holds secrets, and what to do.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    secrets_remain: Option<&'a str>,
     #[serde(flatten)]
     report: Report,
 }
@@ -47,7 +50,7 @@ pub(super) async fn run(args: &DrainArgs, output: Output) -> Result<(), Failure>
     let server = route.data_server(address);
     if args.cancel {
         let report = server.request(Method::Delete, Maintenance::Drain).await?;
-        let json = to_json(&DrainJson { server: address.as_str(), report });
+        let json = to_json(&DrainJson { server: address.as_str(), secrets_remain: None, report });
         return output.done(&format!("{address} accepts objects again\n"), &json);
     }
     let report = drain_until_empty(&server, output).await?;
@@ -55,14 +58,23 @@ pub(super) async fn run(args: &DrainArgs, output: Output) -> Result<(), Failure>
         return Err(Failure::ObjectsLeft { server: address.clone(), objects: report.objects });
     }
     await_catalog_copy(&server).await?;
-    match server.end_membership().await {
-        Ok(unnotified) => warn_about_unnotified(address, &unnotified),
-        Err(failure) => remark(&format!(
+    let forgotten = server.end_membership().await.unwrap_or_else(|failure| {
+        remark(&format!(
             "the other data servers may still expect {address} ({failure}): run `lode forget {address}` when it is stopped"
-        )),
+        ));
+        let reason = "the server has not confirmed that it has erased them: run this command again";
+        Forgotten { secrets_remain: address.disk().map(|_| reason.to_owned()), ..Forgotten::default() }
+    });
+    warn_about_unnotified(address, &forgotten.not_told);
+    if let Some(note) = &forgotten.note {
+        remark(note);
     }
-    let json = to_json(&DrainJson { server: address.as_str(), report });
-    output.done(&format!("{address} is empty and can be removed\n"), &json)
+    let secrets_remain = forgotten.secrets_remain.as_deref();
+    let message = match secrets_remain {
+        Some(reason) => format!("{address} has no objects left, but may still hold secrets, because {reason}\n"),
+        None => format!("{address} is empty and can be removed\n"),
+    };
+    output.done(&message, &to_json(&DrainJson { server: address.as_str(), secrets_remain, report }))
 }
 
 /// Starts to drain the server, and waits until it has no blobs.

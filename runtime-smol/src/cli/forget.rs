@@ -42,10 +42,13 @@ struct Example {
 }
 
 /// The response to the request to forget a server.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 pub(super) struct Forgotten {
     /// The data servers that could not be notified, and so still expect the forgotten one.
     pub(super) not_told: Vec<String>,
+    /// Why a drained disk still holds secrets, and what to do.
+    pub(super) secrets_remain: Option<String>,
+    pub(super) note: Option<String>,
 }
 
 /// The response to the request to replace a disk.

@@ -15,6 +15,7 @@ mod catalog_dir;
 mod certificates;
 mod disk_file;
 mod disks;
+mod draining;
 mod folder;
 mod kept_key;
 mod minio;
@@ -33,6 +34,7 @@ mod systemd;
 mod waiting;
 mod watchdog;
 
+use std::collections::BTreeSet;
 use std::future::pending;
 use std::path::Path;
 use std::sync::Arc;
@@ -44,6 +46,7 @@ use self::adoption::Context;
 use self::announcement::Announcement;
 use self::background::BackgroundTasks;
 pub(crate) use self::disk_file::disk_in;
+use self::draining::SecretEraser;
 use self::mirroring::DiskFollower;
 pub(crate) use self::mirroring::{belongs_to_mirror, is_mirrored, path_for_command, single_file_for_move};
 use self::ports::{Ports, StartStatus};
@@ -120,7 +123,12 @@ fn serve(
         let replacer = Arc::clone(&replacer);
         move |disk| replacer.replace(disk).map_err(|failure| failure.to_string())
     };
-    let mut server = builder.replace_disk(replace_disk).build().map_err(start_failed)?;
+    let eraser = SecretEraser::new(Arc::clone(&replacer), disks.bay().clone(), mirror.clone());
+    let erase_secrets = {
+        let eraser = eraser.clone();
+        move |disk| eraser.erase(disk)
+    };
+    let mut server = builder.replace_disk(replace_disk).erase_secrets(erase_secrets).build().map_err(start_failed)?;
     for disk in replaced {
         server.forget(disk.into());
     }
@@ -136,6 +144,7 @@ fn serve(
         disks: &disks,
         bucket_folders: &bucket_folders,
         replacer: &replacer,
+        eraser: &eraser,
         watchdog: watchdog.as_deref(),
     };
     // This future never ends, because the API server must complete its requests after the shutdown signal.
@@ -154,6 +163,7 @@ fn serve(
     // Meanwhile, `beside` opens a catalog that could not be reached at the start, or checks the catalog's file for damage.
     let result = smol::block_on(opened.beside(serving));
 
+    let healthy: BTreeSet<_> = working_disks.iter().copied().filter(|disk| disks.bay().works(*disk)).collect();
     // The disks stop last: the API server needs them to complete its requests and to copy the settings.
     disks.stop();
     if let Some(catalog) = &catalog {
@@ -171,11 +181,17 @@ fn serve(
         return Err(declared_file::not_applied(file, mistake));
     }
     // A replacement that still holds the store may hang with its disk, so the server does not wait for it.
-    let Some(mut store) = replacer.try_lock_store() else { return Ok(()) };
+    let Some(mut store) = replacer.lock_store_soon() else { return Ok(()) };
     recovery::move_catalog_off_drained_disk(&mut store)?;
+    let has_left = |disk| readiness.is_forgotten(disk) && !still_needed.contains(&disk);
+    for disk in healthy.iter().copied().filter(|disk| has_left(*disk)) {
+        if let Err(reason) = store.erase_secrets(disk, |disk| healthy.contains(&disk)) {
+            tracing::warn!("{} still holds secrets, because {reason}", store.name(disk));
+        }
+    }
     // This removes the disks that were drained or forgotten from the set, so that the next start may put new ones in their
     // places.
-    store.finish_run(|disk| readiness.is_forgotten(disk) && !still_needed.contains(&disk))?;
+    store.finish_run(has_left)?;
     if !still_needed.is_empty() {
         return Err(Failure::Start(format!(
             "the catalog could not be moved off {}: free some space on another disk, and start the server with all disks",

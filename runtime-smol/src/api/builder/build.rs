@@ -99,6 +99,7 @@ impl ApiServerBuilder {
             }),
             catalog_scrub: self.catalog_scrub,
             replace_disk: self.replace_disk,
+            erase_secrets: self.erase_secrets,
             catalog_reads: 0.into(),
             held: BufferMemory::new(self.held_memory_bytes),
             decoding: BufferMemory::new(buffered::decoding_bytes(self.held_memory_bytes)),

@@ -15,6 +15,7 @@ use smol::future::or;
 use super::announcement::Announcement;
 use super::bucket_folders::BucketFolders;
 use super::disks::RunningDisks;
+use super::draining::SecretEraser;
 use super::folder::Dir;
 use super::mirroring::DiskFollower;
 use super::replacer::Replacer;
@@ -39,6 +40,7 @@ pub(super) struct BackgroundTasks<'a> {
     /// Creates a bucket for each directory that a user makes on a disk.
     pub(super) bucket_folders: &'a Arc<BucketFolders>,
     pub(super) replacer: &'a Replacer,
+    pub(super) eraser: &'a SecretEraser,
     /// Watches the store's own catalog, and exits the process if the catalog is lost, so that the next start recovers it.
     pub(super) watchdog: Option<&'a Watchdog>,
 }
@@ -73,14 +75,14 @@ impl BackgroundTasks<'_> {
                 None => pending().await,
             }
         };
-        let record_filled_disks = self.replacer.record_filled_disks(self.readiness);
+        let follow_disks = join(self.replacer.record_filled_disks(self.readiness), self.eraser.run(self.readiness));
         let report_catalog_damage = async {
             if let Some(watchdog) = self.watchdog {
                 watchdog.await_contradiction(self.readiness).await;
             }
         };
         let finish_start = join(buckets_created.clone(), self.assign_owner_of_new_disks());
-        join5(finish_start, announce, remember_peers, record_filled_disks, report_catalog_damage).await;
+        join5(finish_start, announce, remember_peers, follow_disks, report_catalog_damage).await;
     }
 
     /// Returns the catalog if several machines share it.

@@ -14,6 +14,10 @@ use super::folder::{Dir, SYSTEM, create_durably, sync_directory};
 const CATALOG: &str = "catalog";
 const CATALOG_FILE: &str = "catalog/catalog.db";
 const MIRROR: &str = "catalog-mirror";
+const SET_ASIDE: &str = "catalog-set-aside-";
+
+/// The endings of the files that make up one copy in [`MIRROR`].
+const COPY_ENDINGS: [&str; 3] = ["db", "journal", "position"];
 
 /// While the catalog is mirrored, one disk has this text in place of its file, so that scripts which search for that file find a
 /// path. The text identifies the note, and must not change.
@@ -172,6 +176,19 @@ impl Dir {
         }
     }
 
+    /// Deletes all catalogs on this disk: copies of a mirror, those that were set aside, and backups from before migrations. Call
+    /// this only if none of them is in use. The note and the ballot stay, because they hold no secrets.
+    pub(super) fn erase_catalogs(&self) -> io::Result<()> {
+        let note = self.has_mirror_note().then(|| self.catalog());
+        remove_entries(&self.file(CATALOG), |path| Some(path) != note.as_deref())?;
+        let is_of_copy =
+            |path: &Path| path.extension().is_some_and(|ending| COPY_ENDINGS.iter().any(|known| ending == *known));
+        remove_entries(&self.mirror(), is_of_copy)?;
+        let is_set_aside =
+            |path: &Path| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(SET_ASIDE));
+        remove_entries(&self.system(), is_set_aside)
+    }
+
     /// Takes a catalog on this disk out of use by renaming its directory, and says so in the log.
     pub(super) fn set_catalog_aside(&self) -> io::Result<()> {
         let directory = self.file(CATALOG);
@@ -193,10 +210,28 @@ impl Dir {
 /// Renames a directory of the catalog, and says so in the log.
 pub(super) fn set_aside(directory: &Path) -> io::Result<()> {
     let time = humantime::format_rfc3339_millis(SystemTime::now()).to_string().replace(':', "-");
-    let aside = directory.with_file_name(format!("{CATALOG}-set-aside-{time}"));
+    let aside = directory.with_file_name(format!("{SET_ASIDE}{time}"));
     fs::rename(directory, &aside)?;
     tracing::warn!("a catalog that is no longer used was set aside; you can remove {}", aside.display());
     directory.parent().map_or(Ok(()), sync_directory)
+}
+
+/// Durably removes the chosen files and directories in a directory, which need not exist.
+fn remove_entries(directory: &Path, is_chosen: impl Fn(&Path) -> bool) -> io::Result<()> {
+    let entries = match fs::read_dir(directory) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+        entries => entries?,
+    };
+    for entry in entries {
+        let path = entry?.path();
+        if !is_chosen(&path) {
+            continue;
+        }
+        let removed = if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
+        // The mirror may be deleting its former copy at the same time.
+        removed.or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })?;
+    }
+    sync_directory(directory)
 }
 
 /// The start of an SQLite file, up to its write version.

@@ -2,11 +2,11 @@
 //!
 //! | member         | content                                                                                        |
 //! |----------------|------------------------------------------------------------------------------------------------|
-//! | `format`       | 2 while the catalog is mirrored, so that earlier releases refuse the disk; otherwise 1         |
+//! | `format`       | 3 without a `settings_key`, or else 2 while the catalog is mirrored, and otherwise 1           |
 //! | `disk`         | the id of this disk. All other members are the same on each disk                               |
 //! | `store`        | the id of the store, in hexadecimal                                                            |
 //! | `revision`     | rises with each change                                                                         |
-//! | `settings_key` | 32 bytes in Base64, which open the copy of the access keys and the settings                    |
+//! | `settings_key` | 32 bytes in Base64, which open the copy of the access keys and settings; not on a drained disk |
 //! | `catalog`      | `"shared"`, `"not_made"`, or `{"own": …}` with `generation`, `disk`, `id` and `partial`        |
 //! | `disks`        | for the id of each disk: its last `folder` and `mount_point`, and whether it is `replaced`     |
 //! | `mirror`       | optional: the `choice`, `copies`, `series` and `directories` of [`Mirroring`]                  |
@@ -29,6 +29,7 @@ use crate::startup::args::CatalogCopies;
 
 const SINGLE_FORMAT: u64 = 1;
 const MIRRORED_FORMAT: u64 = 2;
+const DRAINED_FORMAT: u64 = 3;
 
 /// The content of a `disk.json`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,7 +37,8 @@ pub(super) struct DiskFile {
     pub(super) disk: DiskId,
     /// The store's disks, and where its catalog is, as this disk has last recorded them.
     pub(super) set: DiskSet,
-    pub(super) settings_key: SettingsKey,
+    /// `None` on a drained disk whose secrets were erased.
+    pub(super) settings_key: Option<SettingsKey>,
     pub(super) mirroring: Mirroring,
 }
 
@@ -82,7 +84,8 @@ struct DiskJson {
     disk: String,
     store: String,
     revision: u64,
-    settings_key: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    settings_key: Option<String>,
     catalog: CatalogJson,
     disks: BTreeMap<String, PlaceJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -150,7 +153,7 @@ struct PlaceJson {
 
 impl DiskFile {
     pub(super) fn parse(bytes: &[u8]) -> Result<Self, DiskFileError> {
-        if serde_json::from_slice::<FormatOnly>(bytes).is_ok_and(|version| version.format > MIRRORED_FORMAT) {
+        if serde_json::from_slice::<FormatOnly>(bytes).is_ok_and(|version| version.format > DRAINED_FORMAT) {
             return Err(DiskFileError::Newer);
         }
         serde_json::from_slice(bytes).ok().and_then(Self::from_json).ok_or(DiskFileError::Damaged)
@@ -173,8 +176,10 @@ impl DiskFile {
                 set.replaced.insert(disk);
             }
         }
-        let key_bytes = STANDARD.decode(json.settings_key).ok()?;
-        let settings_key = SettingsKey(key_bytes.try_into().ok()?);
+        let settings_key = match json.format {
+            DRAINED_FORMAT => None,
+            _ => Some(SettingsKey(STANDARD.decode(json.settings_key?).ok()?.try_into().ok()?)),
+        };
         let mirroring = json.mirror.map_or_else(|| Some(Mirroring::default()), MirrorJson::parse)?;
         Some(Self { disk: json.disk.parse().ok()?, set, settings_key, mirroring })
     }
@@ -191,12 +196,17 @@ impl DiskFile {
         let disks = set.disks.clone().into_iter().map(|(disk, Place { folder, mount_point })| {
             (disk.to_string(), PlaceJson { folder, mount_point, replaced: set.replaced.contains(&disk) })
         });
+        let format = match (settings_key, mirroring.series) {
+            (None, _) => DRAINED_FORMAT,
+            (Some(_), Some(_)) => MIRRORED_FORMAT,
+            (Some(_), None) => SINGLE_FORMAT,
+        };
         let json = DiskJson {
-            format: if mirroring.series.is_some() { MIRRORED_FORMAT } else { SINGLE_FORMAT },
+            format,
             disk: disk.to_string(),
             store: format!("{:016x}", set.store.0),
             revision: set.revision,
-            settings_key: STANDARD.encode(settings_key.0),
+            settings_key: settings_key.as_ref().map(|key| STANDARD.encode(key.0)),
             catalog,
             disks: disks.collect(),
             mirror: MirrorJson::new(mirroring),
@@ -268,7 +278,7 @@ mod tests {
 
     #[test]
     fn a_later_format_is_told_from_damage() {
-        assert_eq!(DiskFile::parse(br#"{"format": 3}"#), Err(DiskFileError::Newer));
+        assert_eq!(DiskFile::parse(br#"{"format": 4}"#), Err(DiskFileError::Newer));
         for end in 0..FORMAT_1.len() - 2 {
             assert_eq!(DiskFile::parse(&FORMAT_1.as_bytes()[..end]), Err(DiskFileError::Damaged));
         }

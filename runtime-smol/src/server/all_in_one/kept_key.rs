@@ -1,6 +1,6 @@
 //! Chooses the root key of `lode server`.
 //!
-//! If the operator gives none, the server generates one. Every disk stores it, so that it survives the loss of any disk.
+//! If the operator gives none, the server generates one. Every disk stores it until it is drained, so that it survives the loss of any disk.
 
 use std::path::{Path, PathBuf};
 
@@ -76,7 +76,7 @@ pub(super) fn choose_and_save(store: &mut Store, given: Option<GivenRootKey>) ->
     let text = key_file_text(&key);
     let mut first_written = None;
     let mut last_error = String::new();
-    for disk in &store.disks {
+    for disk in store.disks.iter().filter(|disk| !disk.is_erased) {
         match disk.dir.write(ROOT_KEY, &text) {
             Ok(()) => first_written = first_written.or_else(|| Some(disk.dir.file(ROOT_KEY))),
             Err(error) => last_error = cannot_write(disk.dir.path(), &error),

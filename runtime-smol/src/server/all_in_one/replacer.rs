@@ -72,7 +72,7 @@ impl Replacer {
     }
 
     /// Waits for a task that holds the lock only for a moment, but not for a replacement. This blocks.
-    fn lock_store_soon(&self) -> Option<MutexGuard<'_, Store>> {
+    pub(super) fn lock_store_soon(&self) -> Option<MutexGuard<'_, Store>> {
         for _ in 0..LOCK_ATTEMPTS {
             match self.try_lock_store() {
                 None => std::thread::sleep(LOCK_PAUSE),

@@ -5,6 +5,7 @@
 mod create;
 mod mirrored;
 mod plan;
+mod secrets;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -53,12 +54,14 @@ pub(super) struct Disk {
     pub(super) device: HardwareName,
     /// The mirror that its `disk.json` named at the start.
     pub(super) series: Option<Series>,
-    /// Whether its `disk.json` had the latest set. A disk that was absent may have missed a change.
+    /// Whether its `disk.json` had the latest set of all disks with secrets. A disk that was absent may have missed a change.
     is_current: bool,
     /// Whether the directory was empty, and becomes a disk now.
     pub(super) is_new: bool,
     /// Whether it has joined an existing store, and does not have all of its copies and shards yet.
     pub(super) is_unfilled: bool,
+    /// Whether it was drained, and must not get the root key or the settings key again.
+    pub(super) is_erased: bool,
     /// Keeps other servers out of the directory. A new disk may have no lock until it is created.
     lock: Option<File>,
 }
@@ -283,7 +286,7 @@ impl Store {
     }
 
     fn disk_file_text(&self, disk: &Disk) -> String {
-        let settings_key = self.settings_key.clone();
+        let settings_key = (!disk.is_erased).then(|| self.settings_key.clone());
         DiskFile { disk: disk.id, set: self.set.clone(), settings_key, mirroring: self.mirroring.clone() }.to_text()
     }
 }

@@ -1,11 +1,13 @@
 //! Disks that are moved, added, missing, replaced or fail.
 
 use std::fs;
+use std::path::Path;
 use std::process::Command;
 
 use lode_tests::base::wait;
 use lode_tests::disks::disk::Disk;
 use lode_tests::disks::folder;
+use lode_tests::peers::curl::Curl;
 use lode_tests::server::{LIMIT, OneMachine};
 
 use super::{SINGLE_CATALOG, assert_holds, assert_says, await_copies, fill, filled, filled_with, printed};
@@ -81,17 +83,70 @@ fn a_forgotten_disk_is_missed_no_longer() {
     assert!(!store.log().contains(&dead), "{}", store.log());
 }
 
+/// A filled store on four disks with a generated root key, and the secrets that its disks hold.
+fn with_secrets(options: &[&str]) -> (OneMachine, Vec<String>) {
+    let mut store = OneMachine::with_folders(4).and(&["--buckets", "photos"]).and(options);
+    store.variables.clear();
+    store.start();
+    let read = |name| fs::read_to_string(store.folders[0].join("lode.sys").join(name)).expect("it is a disk");
+    let root_key = read("root.key");
+    let disk_file: serde_json::Value = read("disk.json").parse().expect("it is JSON");
+    let mut values = root_key.lines().filter_map(|line| Some(line.split_once('=')?.1.trim_matches('\'').to_owned()));
+    store.key = values.next().zip(values.next()).expect("it has an id and a secret");
+    fill(&store, 0..10);
+    let created: serde_json::Value = printed(&store.lode(&["key", "create", "--json"])).parse().expect("it is JSON");
+    let others = [&disk_file["settings_key"], &created["secret"]].map(|text| text.as_str().expect("a text").to_owned());
+    let secrets = [&others[..], std::slice::from_ref(&store.key.1)].concat();
+    (store, secrets)
+}
+
+/// How many of the secrets can be found in the files of this disk.
+fn count_secrets(disk: &Path, secrets: &[String]) -> usize {
+    let is_found = |secret: &&String| {
+        let found = Command::new("grep").args(["-rqsF", "-e", secret]).arg(disk).status();
+        found.expect("grep runs").success()
+    };
+    secrets.iter().filter(is_found).count()
+}
+
 #[test]
 #[ignore = "needs curl"]
-fn a_drained_disk_hands_over_its_catalog() {
-    let mut store = filled(4);
-    let drained = store.catalog_folder();
-    printed(&store.lode(&["drain", &id_of(&store, drained)]));
+fn a_drained_disk_hands_over_its_catalog_and_then_keeps_no_secrets() {
+    let (mut store, secrets) = with_secrets(&SINGLE_CATALOG);
+    let at = store.catalog_folder();
+    assert_says(&printed(&store.lode(&["drain", &id_of(&store, at)])), &["still hold secrets", "stop the server"]);
+    assert_eq!(count_secrets(&store.folders[at], &secrets), 3);
     store.stop();
-    store.folders.remove(drained);
+    let drained = store.folders.remove(at);
+    assert_eq!(count_secrets(&drained, &secrets), 0);
     store.start();
     assert!(!store.log().contains("the catalog") && !store.log().contains("missing"), "{}", store.log());
     assert_holds(&store, 0..10);
+}
+
+#[test]
+#[ignore = "a variation of another test: tests/run --all"]
+fn a_disk_that_is_called_empty_keeps_no_secrets_until_its_drain_is_cancelled() {
+    let (mut store, secrets) = with_secrets(&["--catalog-copies", "3", "--redundancy", "2+1"]);
+    let disk = store.folders[0].clone();
+    let id = id_of(&store, 0);
+    assert_eq!(count_secrets(&disk, &secrets), 3);
+    let drained = store.lode(&["drain", &id]);
+    assert_says(&printed(&drained), &["is empty and can be removed"]);
+    assert_says(&String::from_utf8_lossy(&drained.stderr), &["d2/lode.sys/root.key"]);
+    assert_eq!(count_secrets(&disk, &secrets), 0);
+
+    store.process().kill();
+    store.start();
+    assert_holds(&store, 0..10);
+    assert_eq!(count_secrets(&disk, &secrets), 0);
+    printed(&store.lode(&["drain", &id, "--cancel"]));
+    wait::until_true(LIMIT, "the disk has the keys again", || count_secrets(&disk, &secrets) >= 2);
+
+    let user = format!("{}:{}", store.key.0, store.key.1);
+    let _ = Curl::run(&["--user", &user, "-X", "POST", &format!("http://{}/cluster/{id}/drain", store.console)])
+        .expect(200);
+    wait::until_true(LIMIT, "a drain that nobody watches erases them", || count_secrets(&disk, &secrets) == 0);
 }
 
 #[test]

@@ -40,7 +40,7 @@ impl Store {
             // The directory may not have existed before.
             disk.device = disk.dir.hardware();
         }
-        for disk in self.disks.iter().filter(|disk| disk.is_outdated()) {
+        for disk in self.disks.iter().filter(|disk| disk.is_outdated() && !disk.is_erased) {
             if let Err(error) = set_root_key(&disk.dir, root_key.as_deref()) {
                 tracing::warn!("{}", cannot_write(disk.dir.path(), &error));
             }
@@ -97,6 +97,7 @@ impl Store {
             is_current: false,
             is_new: true,
             is_unfilled,
+            is_erased: false,
             lock,
         });
         if let Err(failure) = self.create_disks() {
@@ -108,7 +109,7 @@ impl Store {
     }
 
     /// Returns the text of the file with the generated root key, if there is one.
-    fn read_stored_root_key(&self) -> Result<Option<String>, Failure> {
+    pub(super) fn read_stored_root_key(&self) -> Result<Option<String>, Failure> {
         let Some(path) = self.stored_root_key_file() else { return Ok(None) };
         match fs::read_to_string(&path) {
             Ok(text) => Ok(Some(text)),
@@ -159,7 +160,7 @@ impl CreatedPaths {
 }
 
 /// Writes the file with the root key, or removes it if the store keeps no key.
-fn set_root_key(dir: &Dir, root_key: Option<&str>) -> io::Result<()> {
+pub(super) fn set_root_key(dir: &Dir, root_key: Option<&str>) -> io::Result<()> {
     match root_key {
         Some(text) => dir.write(ROOT_KEY, text),
         None => dir.remove(ROOT_KEY),

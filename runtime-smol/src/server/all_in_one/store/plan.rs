@@ -7,7 +7,7 @@ use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::http::cluster_key::random_secret;
 
 use super::{CatalogKind, Disk, Store, id_generator};
-use crate::server::all_in_one::disk_file::Mirroring;
+use crate::server::all_in_one::disk_file::{DiskFile, Mirroring};
 use crate::server::all_in_one::folder::{Dir, UNFILLED};
 use crate::server::all_in_one::survey::SurveyedDir;
 use crate::startup::args::CatalogCopies;
@@ -34,7 +34,15 @@ impl Store {
 
         // The leader is the disk with the latest set. A store that has no disks yet has none.
         let latest_file = leader.and_then(|index| surveyed.get(index)?.file.clone());
-        let settings_key = latest_file.as_ref().map_or(SettingsKey(secret), |file| file.settings_key.clone());
+        let file_with_secrets = latest_file.as_ref().and_then(|latest| newest_with_secrets(latest, &surveyed));
+        if latest_file.is_some() && file_with_secrets.is_none() && !is_shared {
+            return Err(Failure::Start(
+                "all disks that work were drained, and hold nothing: give the directories of the store's other disks"
+                    .to_owned(),
+            ));
+        }
+        let settings_key = file_with_secrets.and_then(|file| file.settings_key.clone()).unwrap_or(SettingsKey(secret));
+        let latest_set = file_with_secrets.map(|file| file.set.clone());
         let is_new = latest_file.is_none() || set.catalog == CatalogHome::NotMade;
         let mut mirroring = latest_file.as_ref().map(|file| file.mirroring.clone()).unwrap_or_default();
         if is_shared {
@@ -42,7 +50,6 @@ impl Store {
         } else if latest_file.is_none() {
             mirroring = Mirroring { choice: Some(CatalogCopies::Auto), copies: 1, ..mirroring };
         }
-        let latest_set = latest_file.map(|file| file.set);
         let mut store = Self {
             set,
             settings_key,
@@ -65,6 +72,8 @@ impl Store {
                         check_for_typo(&dir)?;
                     }
                     let series = file.as_ref().and_then(|file| file.mirroring.series);
+                    // A disk whose drain was cancelled gets the secrets again.
+                    let is_erased = file.as_ref().is_some_and(|file| file.settings_key.is_none()) && dir.is_draining();
                     let is_current = file.is_some_and(|file| Some(&file.set) == latest_set.as_ref());
                     let has_own_catalog = store.set.catalog.own().is_some();
                     let is_unfilled = has_own_catalog && (is_new || dir.file(UNFILLED).exists());
@@ -76,6 +85,7 @@ impl Store {
                         is_current,
                         is_new,
                         is_unfilled,
+                        is_erased,
                         lock,
                     });
                 }
@@ -89,6 +99,15 @@ impl Store {
         }
         Ok(store)
     }
+}
+
+/// The file of the disk whose keys count. After an interrupted save, a drained disk may be the only one with the `latest` file.
+fn newest_with_secrets<'a>(latest: &'a DiskFile, surveyed: &'a [SurveyedDir]) -> Option<&'a DiskFile> {
+    if latest.settings_key.is_some() {
+        return Some(latest);
+    }
+    let files = surveyed.iter().filter_map(|found| found.file.as_ref()).filter(|file| file.settings_key.is_some());
+    files.max_by_key(|file| (file.set.catalog.own().map(|own| own.generation), file.set.revision))
 }
 
 /// Refuses a new directory whose name is probably an accident.
