@@ -1,8 +1,8 @@
-//! Finds the access key with which a command signs its requests to Lode: in a profile, the environment or a file.
+//! Finds the access key with which a command signs its requests to Lode: in a profile, a file or the environment.
 //!
 //! The secret itself is never sent. Only API servers get a signature.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Once;
 
 use lode_core::base::address::ServerAddress;
@@ -24,6 +24,9 @@ pub(super) const KEY_REQUIRED: &str = "key_required";
 
 /// The error code of an API server that does not accept the key.
 pub(super) const KEY_REFUSED: &str = "key_refused";
+
+/// Clap does not read this as the variable of `--key-file`, because other variables rank between the two.
+const KEY_FILE_VARIABLE: &str = "LODE_KEY_FILE";
 
 const HOW_TO_GIVE_A_KEY: &str = "set LODE_KEY_FILE or --key-file to an access key file, such as DIR/lode.sys/root.key (`lode dev`: \
      lode-data/s3-root-key), or set LODE_ACCESS_KEY and LODE_SECRET_KEY. The variable AWS_ACCESS_KEY_ID is not used";
@@ -117,26 +120,47 @@ pub(super) fn with_lines<'a>(request: &Request<'a>, lines: &'a str) -> Request<'
     headers.fold(request.clone(), |request, (name, value)| request.header(name, value))
 }
 
-/// Returns the first of these that the user has given. The type `RootKey` holds any access key here.
-///
-/// 1. the access key in the profile;
-/// 2. the access key in the environment;
-/// 3. the access key in the key file;
-/// 4. a server's root key in the environment, which a command sees when it runs in the server's container.
-pub(super) fn find(args: &ClusterArgs) -> Result<Option<RootKey>, Failure> {
-    let (key, file) = if let Some(profile) = &args.profile {
-        match key_file_option(args) {
-            Some(file) if has_profiles(file) => (read_profile(file, profile)?, file.to_owned()),
-            // The profile overrides any other access key.
-            Some(_) | None => profile::key_of(profile)?,
+/// Where the access key comes from. The first of these that the user has given counts, so an option beats every variable.
+enum Source<'a> {
+    /// `--profile`, in the `--key-file` if that has profiles.
+    Profile { name: &'a str, file: Option<&'a Path> },
+    /// `--key-file`.
+    FileOption(&'a Path),
+    /// `LODE_ACCESS_KEY` and `LODE_SECRET_KEY`.
+    Variables,
+    /// `LODE_KEY_FILE`.
+    FileVariable(PathBuf),
+    /// A server's root key in the environment, which a command sees when it runs in the server's container.
+    ServerEnvironment,
+}
+
+impl<'a> Source<'a> {
+    fn of(args: &'a ClusterArgs) -> Self {
+        let variable = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
+        if let Some(name) = &args.profile {
+            Self::Profile { name, file: args.key_file.as_deref().filter(|file| has_profiles(file)) }
+        } else if let Some(file) = &args.key_file {
+            Self::FileOption(file)
+        } else if CLIENT_LINES.into_iter().any(|name| variable(name).is_some()) {
+            Self::Variables
+        } else if let Some(file) = variable(KEY_FILE_VARIABLE) {
+            Self::FileVariable(file.into())
+        } else {
+            Self::ServerEnvironment
         }
-    } else if let Some(key) = root_key::of_variables(CLIENT_LINES)? {
-        return Ok(Some(key));
-    } else if let Some(file) = &args.key_file {
-        (read_key_file(file)?, file.clone())
-    } else {
+    }
+}
+
+/// Returns the access key from the first [`Source`] that the user has given. The type `RootKey` holds any access key here.
+pub(super) fn find(args: &ClusterArgs) -> Result<Option<RootKey>, Failure> {
+    let (key, file) = match Source::of(args) {
+        Source::Profile { name, file: Some(file) } => (read_profile(file, name)?, file.to_owned()),
+        Source::Profile { name, file: None } => profile::key_of(name)?,
+        Source::FileOption(file) => (read_key_file(file)?, file.to_owned()),
+        Source::Variables => return root_key::of_variables(CLIENT_LINES),
+        Source::FileVariable(file) => (read_key_file(&file)?, file),
         // These variables may be meant for another program, so a mistake in them is reported only if the server asks for a key.
-        return Ok(root_key::of_server_environment().ok().flatten().map(|(key, _)| key));
+        Source::ServerEnvironment => return Ok(root_key::of_server_environment().ok().flatten().map(|(key, _)| key)),
     };
     if let Some(warning) = secret_file::exposed(&file, "access key") {
         EXPOSURE_WARNING.call_once(|| remark(&format!("warning: {warning}")));
@@ -146,34 +170,21 @@ pub(super) fn find(args: &ClusterArgs) -> Result<Option<RootKey>, Failure> {
 
 /// Says where [`find`] takes the access key from.
 pub(super) fn describe_source(args: &ClusterArgs) -> String {
-    if let Some(profile) = &args.profile {
-        let file = key_file_option(args).filter(|file| has_profiles(file));
-        format!("the profile {profile}{}", file.map(|file| format!(" in {}", file.display())).unwrap_or_default())
-    } else if matches!(root_key::of_variables(CLIENT_LINES), Ok(Some(_))) {
-        "LODE_ACCESS_KEY".to_owned()
-    } else if let Some(file) = &args.key_file {
-        let variable = if is_key_file_from_variable(args) { " (LODE_KEY_FILE)" } else { "" };
-        format!("the file {}{variable}", file.display())
-    } else {
-        "the server's root key in the environment".to_owned()
+    match Source::of(args) {
+        Source::Profile { name, file: Some(file) } => format!("the profile {name} in {}", file.display()),
+        Source::Profile { name, file: None } => format!("the profile {name}"),
+        Source::FileOption(file) => format!("the file {}", file.display()),
+        Source::Variables => "LODE_ACCESS_KEY".to_owned(),
+        Source::FileVariable(file) => format!("the file {} ({KEY_FILE_VARIABLE})", file.display()),
+        Source::ServerEnvironment => "the server's root key in the environment".to_owned(),
     }
-}
-
-/// The file that `--key-file` names, as opposed to its variable.
-fn key_file_option(args: &ClusterArgs) -> Option<&Path> {
-    args.key_file.as_deref().filter(|_| !is_key_file_from_variable(args))
-}
-
-fn is_key_file_from_variable(args: &ClusterArgs) -> bool {
-    args.key_file.as_deref().is_some_and(|file| std::env::var_os("LODE_KEY_FILE").is_some_and(|named| named == file))
 }
 
 /// `lode key create` prints the AWS variables. Somebody who has loaded those may believe that they act as that access key.
 fn warn_about_unused_variable(args: &ClusterArgs, key: &RootKey) {
     let [variable, _] = root_key::AWS_LINES;
-    let has_client_variables = matches!(root_key::of_variables(CLIENT_LINES), Ok(Some(_)));
-    let is_deliberate = args.profile.is_some() || has_client_variables || key_file_option(args).is_some();
-    if !is_deliberate && std::env::var(variable).is_ok_and(|id| !id.is_empty() && id != key.access_key()) {
+    let is_implicit = matches!(Source::of(args), Source::FileVariable(_) | Source::ServerEnvironment);
+    if is_implicit && std::env::var(variable).is_ok_and(|id| !id.is_empty() && id != key.access_key()) {
         let source = describe_source(args);
         let warning = format!(
             "warning: {variable} is ignored, and the access key comes from {source}. To choose one, use --key-file"

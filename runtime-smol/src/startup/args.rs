@@ -36,7 +36,7 @@ mod values;
 use std::ffi::{OsStr, OsString};
 
 use clap::error::{ContextValue, ErrorKind};
-use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 
 pub(crate) use self::activity::{DuArgs, TopArgs, TraceArgs};
@@ -202,7 +202,8 @@ pub(crate) fn parse() -> Cli {
     let translated = minio::translate(without_program_name(std::env::args_os()).collect());
     let (arguments, ignored) =
         translated.unwrap_or_else(|message| clap::Error::raw(ErrorKind::InvalidValue, message + "\n").exit());
-    let matches = without_empty_variables(help::arrange(Cli::command())).try_get_matches_from(arguments);
+    let command = without_empty_variables(help::arrange(Cli::command()));
+    let matches = without_overruled_variables(command, &arguments).try_get_matches_from(arguments);
     let parsed = matches.and_then(|matches| Cli::from_arg_matches(&matches));
     let mut cli = parsed.unwrap_or_else(|error| without_passwords(error).exit());
     if let Command::Server(args) = &mut cli.command {
@@ -236,6 +237,21 @@ fn without_empty_variables(command: clap::Command) -> clap::Command {
         if argument.get_env().is_some_and(is_empty) { argument.env(None::<&'static str>) } else { argument }
     });
     command.mut_subcommands(without_empty_variables)
+}
+
+/// Ignores the variable of an option if the command line has another option that excludes it. Clap would report a conflict.
+fn without_overruled_variables(command: clap::Command, arguments: &[OsString]) -> clap::Command {
+    let typed_names = || arguments.iter().filter_map(|word| word.to_str()?.strip_prefix("--")?.split('=').next());
+    let is_typed = |option: &&Arg| typed_names().any(|name| option.get_long() == Some(name));
+    let excludes = |one: &Arg, other: &Arg| command.get_arg_conflicts_with(one).contains(&other);
+    let is_overruled = |option: &&Arg| {
+        command.get_arguments().filter(is_typed).any(|typed| excludes(typed, option) || excludes(option, typed))
+    };
+    let with_variable = command.get_arguments().filter(|option| option.get_env().is_some());
+    let overruled: Vec<_> = with_variable.filter(is_overruled).map(|option| option.get_id().clone()).collect();
+    command
+        .mut_args(|option| if overruled.contains(option.get_id()) { option.env(None::<&'static str>) } else { option })
+        .mut_subcommands(|inner| without_overruled_variables(inner, arguments))
 }
 
 #[cfg(test)]

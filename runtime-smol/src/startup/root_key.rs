@@ -28,7 +28,7 @@ const NAMES: [[&str; 2]; 3] = [CLIENT_LINES, LINES, AWS_LINES];
 /// Some commands read the key twice.
 static WARNED: Once = Once::new();
 
-/// Returns the key from the environment, or else from this file.
+/// Returns the key from the file that an option names, or else from the environment.
 ///
 /// # Errors
 /// If there is no key, or it is invalid.
@@ -37,14 +37,14 @@ pub(crate) fn required(file: Option<&Path>) -> Result<RootKey, Failure> {
         .ok_or_else(|| Failure::Usage(format!("--s3 needs a root key: set {KEY} and {SECRET}, or use --s3-key-file")))
 }
 
-/// Returns the key from the environment, or else from this file, if there is one.
+/// Returns the key from the file that an option names, or else from the environment, if there is one.
 ///
 /// # Errors
 /// If the key is invalid, or the file cannot be read.
 pub(crate) fn given(file: Option<&Path>) -> Result<Option<RootKey>, Failure> {
-    match (of_environment()?, file) {
-        (None, Some(file)) => of_file(file, LINES).map(Some),
-        (key, _) => Ok(key),
+    match file {
+        Some(file) => of_file(file, LINES).map(Some),
+        None => of_environment(),
     }
 }
 

@@ -6,9 +6,10 @@ use super::args::Cli;
 use super::environment::Environment;
 
 /// What follows `LODE_` in the variables that belong to no option.
-const WITHOUT_OPTION: [&str; 12] = [
+const WITHOUT_OPTION: [&str; 13] = [
     "ACCESS_KEY",
     "SECRET_KEY",
+    "KEY_FILE",
     "ROOT_KEY",
     "ROOT_KEY_FILE",
     "ROOT_SECRET",

@@ -12,7 +12,7 @@ use lode_smol::api::s3::REGION;
 use super::objects::Objects;
 use super::page;
 use super::work::{Operation, Step};
-use crate::cli::profile;
+use crate::cli::client_key;
 use crate::startup::args::{BenchArgs, ObjectsUrl};
 use crate::startup::failure::Failure;
 
@@ -29,7 +29,7 @@ pub(super) struct S3 {
 }
 
 impl S3 {
-    /// Takes the key from the profile or the environment, and the region from the environment.
+    /// Takes the key from `--profile`, `--key-file` or the environment, and the region from the environment.
     ///
     /// # Errors
     /// If there is no key, or the URL is not that of a bucket.
@@ -41,14 +41,14 @@ impl S3 {
             ));
         }
         let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
-        let (key, secret) = if let Some(profile) = &args.cluster.profile {
-            let (key, _) = profile::key_of(profile)?;
+        let has_option = args.cluster.profile.is_some() || args.cluster.key_file.is_some();
+        let (key, secret) = if has_option && let Some(key) = client_key::find(&args.cluster)? {
             (key.access_key().to_owned(), key.secret().clone())
         } else if let (Some(key), Some(secret)) = (variable(KEY_VARIABLE), variable(SECRET_VARIABLE)) {
             (key, SecretKey::new(secret))
         } else {
             return Err(Failure::Usage(format!(
-                "--s3 needs an access key: set {KEY_VARIABLE} and {SECRET_VARIABLE}, or use --profile"
+                "--s3 needs an access key: set {KEY_VARIABLE} and {SECRET_VARIABLE}, or use --key-file or --profile"
             )));
         };
         let region = variable("AWS_REGION").or_else(|| variable("AWS_DEFAULT_REGION"));

@@ -275,11 +275,9 @@ fn api_config(args: &ServerArgs) -> Result<ApiConfig, Failure> {
     Ok(config)
 }
 
-/// Lode's own variables take precedence over the key file, and the file over MinIO's variables.
+/// The key file takes precedence over Lode's own variables, and those over MinIO's.
 fn given_root_key(args: &ServerArgs, minio: &mut Variables) -> Result<Option<GivenRootKey>, Failure> {
-    if let Some(file) = args.s3.key_file.as_deref()
-        && root_key::of_environment()?.is_none()
-    {
+    if let Some(file) = args.s3.key_file.as_deref() {
         let key = root_key::of_file(file, root_key::LINES)?;
         return Ok(Some(GivenRootKey { key, origin: file.display().to_string() }));
     }

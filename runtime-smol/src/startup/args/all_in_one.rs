@@ -169,7 +169,7 @@ pub(crate) struct StoreS3Args {
 
     /// File with the root key, in two lines: LODE_ROOT_KEY=… and LODE_ROOT_SECRET=…
     ///
-    /// The environment variables with these names take precedence.
+    /// It overrides the environment variables with these names.
     #[arg(long = "s3-key-file", value_name = "FILE")]
     pub(crate) key_file: Option<PathBuf>,
 }

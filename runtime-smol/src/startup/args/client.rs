@@ -192,14 +192,14 @@ pub(crate) struct ClusterArgs {
     #[arg(help_heading = COMMON_OPTIONS, hide_short_help = true)]
     pub(crate) timeout: Duration,
 
-    /// File with your access key
+    /// File with your access key [default: LODE_KEY_FILE]
     ///
     /// The file has two lines, as printed by `lode key create`. The names LODE_ROOT_KEY and LODE_ROOT_SECRET also work, and
     /// so do the formats that `lode import` reads: AWS credentials, CSV and JSON. The secret key is never sent.
     ///
-    /// The environment variables LODE_ACCESS_KEY and LODE_SECRET_KEY take precedence. If no access key is given, the command
-    /// uses the root key from the environment variables of `lode server`, such as LODE_ROOT_KEY or MINIO_ROOT_USER.
-    #[arg(long, value_name = "FILE", env = "LODE_KEY_FILE", help_heading = COMMON_OPTIONS)]
+    /// Without this option, the command takes the first of these that is set: LODE_ACCESS_KEY and LODE_SECRET_KEY; the file in
+    /// LODE_KEY_FILE; the root key in the variables of `lode server`, such as LODE_ROOT_KEY or MINIO_ROOT_USER.
+    #[arg(long, value_name = "FILE", help_heading = COMMON_OPTIONS)]
     pub(crate) key_file: Option<PathBuf>,
 
     /// Use the access key from this AWS CLI profile, overriding any other

@@ -195,8 +195,8 @@ pub(crate) struct RouteArgs {
     #[arg(help_heading = COMMON_OPTIONS)]
     via: Vec<ApiAddress>,
 
-    /// File with the access key for --via; LODE_ACCESS_KEY and LODE_SECRET_KEY take precedence
-    #[arg(long, value_name = "FILE", env = "LODE_KEY_FILE", help_heading = COMMON_OPTIONS)]
+    /// File with the access key for --via [default: from the environment, such as LODE_KEY_FILE]
+    #[arg(long, value_name = "FILE", help_heading = COMMON_OPTIONS)]
     key_file: Option<PathBuf>,
 
     /// With --via, use the access key from this AWS CLI profile

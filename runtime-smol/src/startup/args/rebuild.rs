@@ -96,7 +96,7 @@ pub(crate) enum EarlierBuckets {
 pub(crate) struct SettingsArgs {
     /// File with the root key of the API servers, which decrypts the copy of the access keys and the settings of buckets
     ///
-    /// The environment variables LODE_ROOT_KEY and LODE_ROOT_SECRET take precedence.
+    /// It overrides the environment variables LODE_ROOT_KEY and LODE_ROOT_SECRET.
     #[arg(long = "s3-key-file", value_name = "FILE")]
     pub(crate) root_key_file: Option<PathBuf>,
 

@@ -1,0 +1,48 @@
+"""Commands do what they seem to do: which access key counts, what a name or path means, and what asks before it destroys data."""
+
+import json
+import unittest
+
+from harness import ROOT, Store, client, code_of, scratch
+
+
+def key_file(key, names=("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")):
+    path = scratch() / "key.env"
+    path.touch(0o600)
+    path.write_text("".join(f"{name}={value}\n" for name, value in zip(names, key, strict=True)))
+    return path
+
+
+class Commands(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.store = Store()
+        cls.addClassCleanup(cls.store.kill)
+        cls.s3, cls.lode = cls.store.s3, cls.store.lode
+
+    def bucket(self, name, *options, keys=()):
+        self.lode("bucket", "create", name, *options)
+        for key in keys:
+            self.s3.put_object(Bucket=name, Key=key, Body=b"12")
+
+    def keys_in(self, bucket):
+        return [one["Key"] for one in self.s3.list_objects_v2(Bucket=bucket).get("Contents", [])]
+
+    def test_a_clients_option_beats_its_variables(self):
+        self.bucket("guarded", keys=["a"])
+        reader = key_file(self.store.user("reader", "readonly"))
+        # The variables have the root key, and one of them may name the same file as the option.
+        for variables in [{}, {"LODE_KEY_FILE": str(reader)}]:
+            self.lode("rm", "s3://guarded/a", "--key-file", reader, variables=variables, status=1)
+        self.assertEqual(self.keys_in("guarded"), ["a"])
+        self.assertEqual(json.loads(self.lode("whoami", "--json", variables={"LODE_KEY_FILE": str(reader)}))["kind"], "root")
+        bench = ["bench", "put", "--count=1", "--s3", f"{self.store.url}/guarded"]
+        root = {"AWS_ACCESS_KEY_ID": ROOT[0], "AWS_SECRET_ACCESS_KEY": ROOT[1]}
+        self.assertIn("403", self.lode(*bench, "--key-file", reader, variables=root, status=1))
+
+    def test_a_servers_option_beats_its_variables(self):
+        new = ("new-root", "new-root-secret")
+        options = ["--s3-key-file", key_file(new, ("LODE_ROOT_KEY", "LODE_ROOT_SECRET")), "--copies", "1"]
+        store = Store("disk", *options, variables={"LODE_REDUNDANCY": "4+2"})
+        self.addCleanup(store.kill)
+        self.assertEqual([code_of(client(store.url, key).list_buckets) for key in (new, ROOT)], [None, "InvalidAccessKeyId"])
