@@ -42,7 +42,16 @@ class LocalServer(unittest.TestCase):
             self.assertNotRegex(told, "data server|bus|catalog")
         self.assertIn("--console-address", self.lode("status", "-s", ":9000", variables=key, status=1))
         self.start("dev", "--data", "1", variables={}, ready="ready")
-        self.assertIn("127.0.0.1:7401", self.lode("status", variables={}))
+        self.assertIn("two stores run on this machine", self.lode("status", variables={}, status=2))
+
+    def test_lode_dev_takes_no_command_that_is_meant_for_lode_server(self):
+        dev_key, server_key = ({"LODE_KEY_FILE": file} for file in ["lode-data/s3-root-key", "data/lode.sys/root.key"])
+        self.start("dev", "--data", "1", "--buckets", "trial", variables={}, ready="ready")
+        self.assertEqual(self.lode("ls", variables={}), "s3://objects/\ns3://trial/\n")
+        self.assertIn("does not know the access key", self.lode("key", "create", variables=MINIO, status=2))
+        self.start("server", "data", "--buckets", "photos", variables={})
+        self.assertEqual(self.lode("ls", variables=server_key), "s3://photos/\n")
+        self.assertIn("s3://trial/", self.lode("ls", variables=dev_key))
 
     def test_a_container_has_all_in_its_variables_also_with_tls(self):
         request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=store -keyout key -out cert"

@@ -104,7 +104,7 @@ class Rules(Commands):
     def test_an_open_interface_opens_no_other_bucket(self):
         self.lode("put", f"{self.url}/a", data=b"a")
         self.lode("bucket", "set", self.url, "--public", "read")
-        for words in [("get", f"{self.url}/a", "b"), ("put", f"{self.url}/a"), ("ls", "s3://"), ("bucket", "delete", self.url)]:
+        for words in [("get", f"{self.url}/a", "b"), ("put", f"{self.url}/a"), ("ls", self.url), ("bucket", "delete", self.url)]:
             self.assertIn("lode.sys/root.key", self.refused(FAILED, "key_required", *words, key={}))
         with self.assertRaises(urllib.error.HTTPError) as raised:
             urllib.request.urlopen(f"http://{SERVER}/s3/{self.bucket}/a")

@@ -46,3 +46,13 @@ class Commands(unittest.TestCase):
         store = Store("disk", *options, variables={"LODE_REDUNDANCY": "4+2"})
         self.addCleanup(store.kill)
         self.assertEqual([code_of(client(store.url, key).list_buckets) for key in (new, ROOT)], [None, "InvalidAccessKeyId"])
+
+    def test_a_name_without_its_bucket_is_refused_with_the_corrected_command(self):
+        self.bucket("named", keys=["a"])
+        for words in ["put named/a -", "get named/a", "rm named/a", "rm -r named --yes", "ls named", "versions named/a", "share named/a"]:
+            self.assertIn(f"lode {words.replace('named', 's3://named')}\n", self.lode(*words.split(), status=2))
+        self.assertIn("lode put 's3://objects/a b' -\n", self.lode("put", "a b", "-", status=2))
+        self.assertIn("lode ls s3://named\n", self.lode("ls", "named", key=self.store.user("lister", "readonly"), status=2))
+        self.assertEqual((self.keys_in("named"), self.keys_in("objects")), (["a"], []))
+        self.assertIn("s3://named/\n", self.lode("ls"))
+        self.assertNotIn("lode.", self.lode("bucket", "list"))

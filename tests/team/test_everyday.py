@@ -205,14 +205,6 @@ class OnSqlite(unittest.TestCase):
         self.assertEqual(at_terminal(self.store, "y\ny\n", "undo", "s3://young", "--to", "2d ago").returncode, 0)
         self.assertEqual(keys_in(self.s3, "young"), [])
 
-    def test_a_name_that_begins_like_a_bucket_gets_a_hint(self):
-        self.lode("bucket", "create", "hinted")
-        self.assertIn("`lode put s3://hinted/x`", self.lode("put", "hinted/x", "-", stdin="x"))
-        self.assertIn("`lode ls s3://hinted`", self.lode("ls", "hinted"))
-        self.assertNotIn("hint", self.lode("put", "other/x", "-", stdin="x"))
-        self.assertEqual(keys_in(self.s3, "objects"), ["hinted/x", "other/x"])
-        self.assertNotIn("lode.", self.lode("bucket", "list"))
-
     def test_a_key_file_may_have_any_format_and_an_ignored_variable_is_named(self):
         name, secret = self.store.user("erin")
         files = {

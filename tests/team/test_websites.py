@@ -199,6 +199,6 @@ class OtherStores(unittest.TestCase):
         store = Sites("--tls-cert", certificate, "--tls-key", key, "--tls-interfaces", "s3")
         self.addCleanup(store.kill)
         store.lode("bucket", "set", "objects", "--website", "on", "--public", "read")
-        store.lode("put", "index.html", certificate)
+        store.lode("put", "s3://objects/index.html", certificate)
         with urllib3.HTTPSConnectionPool("127.0.0.1", store.port, ca_certs=certificate) as https:
             self.assertEqual(https.request("GET", "/", headers={"Host": "objects"}).data, certificate.read_bytes())

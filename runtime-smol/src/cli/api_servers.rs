@@ -13,9 +13,9 @@ use lode_smol::http::client::{ClientError, Request, Response, Upload};
 use lode_smol::tls::Trust;
 use serde_json::Value;
 
-use super::client_key::{ClientKey, with_lines};
+use super::client_key::{ClientKey, KEY_REFUSED, with_lines};
 use super::cluster::{SMALL_BODY_BYTES, ServerClient, asks_for_cluster_key, header, is_from_s3_api, refusal};
-use super::local_server::{self, AddressSource, ChosenServer};
+use super::local_server::{self, AddressSource, ChosenServer, KeyCheck};
 use crate::startup::args::ClusterArgs;
 use crate::startup::failure::Failure;
 
@@ -28,7 +28,7 @@ pub(super) struct ApiServer {
     address: ServerAddress,
     /// Whether the user gave the address, or it was `Guessed` because a local `lode server` would listen there.
     source: AddressSource,
-    /// The client, or why it could not be created. That error is reported only when this server is used.
+    /// The client, or why there is none. That error is reported only when this server is used.
     client: Result<ServerClient, String>,
     /// The access key that signs the requests.
     key: Rc<ClientKey>,
@@ -47,13 +47,7 @@ pub(super) struct Attempts {
 impl ApiServers {
     pub(super) fn new(args: &ClusterArgs) -> Self {
         let key = Rc::new(ClientKey::new(args));
-        let api_server = |ChosenServer { address, source }| ApiServer {
-            client: ServerClient::for_api_server(address.clone(), source, args).map_err(|error| error.to_string()),
-            address,
-            source,
-            key: Rc::clone(&key),
-            is_verified: Cell::new(false),
-        };
+        let api_server = |chosen| ApiServer::new(chosen, args, Rc::clone(&key));
         Self(local_server::choose(args).into_iter().map(api_server).collect())
     }
 
@@ -134,7 +128,38 @@ impl ApiServers {
     }
 }
 
+/// Asks a server whether it knows the user's access key.
+pub(super) async fn check_key(chosen: ChosenServer, args: &ClusterArgs) -> KeyCheck {
+    let server = ApiServer::new(chosen, args, Rc::new(ClientKey::new(args)));
+    if matches!(server.probe().await, Err(Failure::Usage(_))) {
+        return KeyCheck::NoStore;
+    }
+    if !matches!(*server.key, ClientKey::Valid(_)) {
+        return KeyCheck::Undecided;
+    }
+    // Unlike the HTTP API, the S3 API always checks the signature.
+    let failure = match server.read(&Request::new(Method::Get, &format!("{PREFIX}?max-buckets=1"))).await {
+        Ok(response) if response.status() == 200 => return KeyCheck::Known,
+        Ok(response) => refusal(response).await,
+        Err(Failure::Usage(_)) => return KeyCheck::NoCatalog,
+        Err(failure) => failure,
+    };
+    match failure.code() {
+        KEY_REFUSED => KeyCheck::Unknown,
+        "access_denied" => KeyCheck::Known,
+        _ => KeyCheck::Undecided,
+    }
+}
+
 impl ApiServer {
+    fn new(ChosenServer { address, source, doubt }: ChosenServer, args: &ClusterArgs, key: Rc<ClientKey>) -> Self {
+        let client = match doubt {
+            Some(doubt) => Err(doubt),
+            None => ServerClient::for_api_server(address.clone(), source, args).map_err(|error| error.to_string()),
+        };
+        Self { address, source, client, key, is_verified: Cell::new(false) }
+    }
+
     /// Returns the server's address, and the trusted certificates if it uses TLS. The latter is known only after a request.
     pub(super) fn place(&self) -> (String, Option<Trust>) {
         (self.address.to_string(), self.trust())

@@ -42,7 +42,7 @@ pub(super) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
         ));
     }
     let servers = ApiServers::new(&args.cluster);
-    let object = Object::parse(&args.name, &servers)?;
+    let object = Object::parse(&args.name, &servers).await?;
     let target = object.target(args.version.as_ref())?;
     let file = args.file.as_deref().filter(|file| *file != Path::new("-")).map(|file| destination_file(&object, file));
     let file = file.as_deref();
@@ -107,20 +107,9 @@ async fn download(
             } else {
                 sink.keep_for_resuming();
             }
-            Err(name_missing_object(failure, object))
+            Err(failure)
         }
     }
-}
-
-/// Shows in which bucket a name without `s3://` was looked up, because the user may have meant another one.
-fn name_missing_object(mut failure: Failure, object: &Object) -> Failure {
-    if let Failure::Refused { code, message, .. } = &mut failure
-        && code == "not_found"
-        && !object.uses_s3_api()
-    {
-        *message = format!("{}: {message}", object.with_bucket());
-    }
-    failure
 }
 
 /// If the user names a directory, an S3 object is saved there under the last part of its key, as with other S3 clients.

@@ -1,23 +1,24 @@
-//! `lode ls` and `lode versions`: list objects, and the versions of one object.
+//! `lode ls` and `lode versions`: list buckets, objects, and the versions of one object.
 //!
 //! This file prints the listings, and fetches them from the HTTP API. [`s3`] fetches them from the S3 API.
 
 pub(super) mod s3;
 
 use http_types::Method;
+use lode_core::object::Bucket;
 use lode_smol::http::client::{Request, Response};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::api_servers::ApiServers;
 use super::cluster::{header, refusal};
-use super::object::{Object, Place, hint_at_bucket, uses_http_api};
+use super::object::{Object, Place, bare_name, uses_http_api};
 use crate::startup::args::{ListArgs, VersionsArgs};
 use crate::startup::failure::Failure;
 use crate::startup::name::{UrlName, escape_for_query, for_people};
-use crate::startup::output::{Output, print, remark, to_json};
+use crate::startup::output::{Output, print, to_json};
 use crate::startup::progress::size;
-use crate::startup::s3_url::{S3Url, is_s3_url};
+use crate::startup::s3_url::S3Url;
 
 /// How many objects one request asks for.
 const PAGE_SIZE: usize = 1000;
@@ -70,6 +71,20 @@ struct ListedPrefix<'a> {
     prefix: &'a str,
 }
 
+/// What `lode ls --json` prints for the buckets.
+#[derive(Serialize)]
+struct BucketList {
+    listing: Vec<ListedBucket>,
+}
+
+#[derive(Serialize)]
+struct ListedBucket {
+    bucket: String,
+    /// Only the S3 API reports this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    created: Option<String>,
+}
+
 /// What `lode versions --json` prints.
 #[derive(Serialize)]
 struct VersionList<'a> {
@@ -87,41 +102,74 @@ struct JsonListing {
 /// Runs `lode ls`. Each page is printed as it arrives, so that a long listing does not fill the memory.
 pub(super) async fn objects(args: &ListArgs, output: Output) -> Result<(), Failure> {
     let servers = ApiServers::new(&args.cluster);
-    let typed = args.prefix.clone().unwrap_or_default();
-    let names_bucket = is_s3_url(&typed);
-    // Without an S3 bucket, the listing comes from the HTTP API.
-    let (s3_bucket, prefix) = match S3Url::parse(&typed, false)? {
-        None => (None, typed),
-        Some(S3Url { bucket: None, .. }) => return s3::buckets(&servers, output).await,
-        // Without an access key, the bucket `objects` is listed through the HTTP API, because the S3 API needs a key.
-        Some(S3Url { bucket: Some(bucket), key }) if uses_http_api(&bucket, &servers) => (None, key.into()),
-        Some(S3Url { bucket, key }) => (bucket, key.into()),
-    };
-    let query = format!("prefix={}{}", escape_for_query(&prefix), if args.recursive { "" } else { "&delimiter=/" });
+    let typed = args.path.clone().unwrap_or_else(|| "s3://".into());
+    bare_name::check(&servers, &typed).await?;
+    let Some(url) = S3Url::parse(&typed, false)? else { return Err(no_catalog()) };
+    let Some(bucket) = &url.bucket else { return buckets(&servers, output).await };
+    let lister = Lister { servers: &servers, bucket, is_recursive: args.recursive };
+    let prefix = url.key.clone();
+    let mut page = lister.page(&prefix, None).await?;
     let mut json = JsonListing::default();
-    let mut has_entries = false;
-    let mut next = None::<String>;
     loop {
-        let page = match &s3_bucket {
-            Some(bucket) => s3::page(&servers, bucket, &query, next.as_deref()).await?,
-            None => http_page(&servers, &query, next.as_deref()).await?,
-        };
         if output.is_json() {
             print(&json.add_page(&page))?;
         } else {
             print(&page.to_text())?;
         }
-        has_entries |= !page.objects.is_empty() || !page.prefixes.is_empty();
-        next = page.next;
-        if next.is_none() {
-            break;
-        }
-    }
-    let has_hinted = !names_bucket && hint_at_bucket(&servers, "ls", &prefix.to_string_lossy(), output).await;
-    if !has_entries && !names_bucket && !has_hinted && output.shows_progress() {
-        remark("nothing was found in the bucket `objects`. To list another bucket, run `lode ls s3://BUCKET`");
+        let Some(next) = &page.next else { break };
+        page = lister.page(&prefix, Some(next)).await?;
     }
     if output.is_json() { print(JsonListing::END) } else { Ok(()) }
+}
+
+/// Fetches the pages of one bucket.
+struct Lister<'a> {
+    servers: &'a ApiServers,
+    bucket: &'a Bucket,
+    is_recursive: bool,
+}
+
+impl Lister<'_> {
+    async fn page(&self, prefix: &str, next: Option<&str>) -> Result<Page, Failure> {
+        let delimiter = if self.is_recursive { "" } else { "&delimiter=/" };
+        let query = format!("prefix={}{delimiter}", escape_for_query(prefix.as_ref()));
+        if uses_http_api(self.bucket, self.servers) {
+            http_page(self.servers, &query, next).await
+        } else {
+            s3::page(self.servers, self.bucket, &query, next).await
+        }
+    }
+}
+
+/// Prints the buckets that the user may see.
+async fn buckets(servers: &ApiServers, output: Output) -> Result<(), Failure> {
+    // The S3 API needs an access key, but the HTTP API of `lode dev` does not.
+    let listing = if servers.has_key() {
+        s3::buckets(servers).await?
+    } else {
+        let response = servers.read(&Request::new(Method::Get, "/buckets")).await?;
+        let names = bucket_names(&read_listing_body(response).await?)?;
+        names.iter().map(|name| ListedBucket { bucket: name.to_string(), created: None }).collect()
+    };
+    let text: String = listing.iter().map(|listed| format!("s3://{}/\n", listed.bucket)).collect();
+    output.answer(&text, &to_json(&BucketList { listing }))
+}
+
+/// Reads the response to `GET /buckets`, and leaves out Lode's internal buckets.
+pub(super) fn bucket_names(body: &[u8]) -> Result<Vec<Bucket>, Failure> {
+    #[derive(Deserialize)]
+    struct Buckets {
+        buckets: Vec<Named>,
+    }
+
+    #[derive(Deserialize)]
+    struct Named {
+        name: String,
+    }
+
+    let Buckets { buckets } = serde_json::from_slice(body).map_err(invalid_response)?;
+    let names = buckets.iter().filter_map(|bucket| bucket.name.parse::<Bucket>().ok());
+    Ok(names.filter(|name| !name.is_hidden()).collect())
 }
 
 async fn http_page(servers: &ApiServers, query: &str, after: Option<&str>) -> Result<Page, Failure> {
@@ -134,7 +182,7 @@ async fn http_page(servers: &ApiServers, query: &str, after: Option<&str>) -> Re
 /// Runs `lode versions`.
 pub(super) async fn versions(args: &VersionsArgs, output: Output) -> Result<(), Failure> {
     let servers = ApiServers::new(&args.cluster);
-    let object = Object::parse(&args.name, &servers)?;
+    let object = Object::parse(&args.name, &servers).await?;
     let versions = match &object.place {
         Place::Http(name) => http_versions(&servers, name).await?,
         Place::S3(path) => s3::versions(&servers, path).await?,
@@ -217,10 +265,11 @@ async fn read_listing_body(response: Response) -> Result<Vec<u8>, Failure> {
 fn explain_missing_catalog(failure: Failure) -> Failure {
     let is_unknown =
         matches!(&failure, Failure::Refused { code, .. } if matches!(code.as_str(), "no_such_path" | "bad_name"));
-    if is_unknown {
-        return Failure::Usage("this API server has no catalog, so it has no listings and no versions".to_owned());
-    }
-    failure
+    if is_unknown { no_catalog() } else { failure }
+}
+
+fn no_catalog() -> Failure {
+    Failure::Usage("this API server has no catalog, so it has no listings and no versions".to_owned())
 }
 
 fn invalid_response(error: serde_json::Error) -> Failure {

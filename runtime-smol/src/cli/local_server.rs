@@ -1,10 +1,12 @@
 //! Chooses the API servers for a command: those that the user has given, or else the one that runs on this machine.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, ToSocketAddrs as _};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use lode_core::base::address::ServerAddress;
 
+use super::{api_servers, client_key};
 use crate::startup::args::{ApiAddress, ClusterArgs};
 use crate::startup::container::RunningServer;
 
@@ -19,11 +21,29 @@ const CONSOLE_VARIABLES: [&str; 2] = ["LODE_CONSOLE_ADDRESS", "MINIO_CONSOLE_ADD
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// A command creates several clients. They must all use the same store, even if another one starts or stops meanwhile.
+static LOCAL_SERVERS: OnceLock<Vec<ChosenServer>> = OnceLock::new();
+
 /// An API server that a command uses.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct ChosenServer {
     pub(super) address: ServerAddress,
     pub(super) source: AddressSource,
+    /// Why the user may have meant another store. The command then fails with this message, and sends nothing.
+    pub(super) doubt: Option<String>,
+}
+
+/// What the program at a default address says about the user's access key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum KeyCheck {
+    Known,
+    Unknown,
+    /// The store has no catalog, and so no access keys.
+    NoCatalog,
+    /// There is no access key, or the store has not answered.
+    Undecided,
+    /// Nothing listens there, or a program that is not Lode.
+    NoStore,
 }
 
 /// Where the address of a server comes from.
@@ -39,25 +59,53 @@ pub(super) enum AddressSource {
 
 /// Returns the servers that the user has given, or else the one on this machine.
 pub(super) fn choose(args: &ClusterArgs) -> Vec<ChosenServer> {
-    if !args.servers.is_empty() {
-        let given = |server: &ApiAddress| ChosenServer {
-            address: server.address.clone(),
-            source: if server.is_https { AddressSource::Https } else { AddressSource::Named },
-        };
-        return args.servers.iter().map(given).collect();
+    if args.servers.is_empty() {
+        return LOCAL_SERVERS.get_or_init(|| find_local(args)).clone();
     }
-    let mut candidates = Vec::new();
-    if let Ok(address) = DEFAULT_API.to_string().parse() {
-        candidates.push(ChosenServer { address, source: AddressSource::Named });
+    let given = |server: &ApiAddress| ChosenServer {
+        address: server.address.clone(),
+        source: if server.is_https { AddressSource::Https } else { AddressSource::Named },
+        doubt: None,
+    };
+    args.servers.iter().map(given).collect()
+}
+
+/// Chooses between the default addresses. They belong to different stores, so one must never stand in for the other.
+fn find_local(args: &ClusterArgs) -> Vec<ChosenServer> {
+    let at = |address: String, source| Some(ChosenServer { address: address.parse().ok()?, source, doubt: None });
+    let configured = configured_console();
+    let console = at(console_address(configured.as_deref()), AddressSource::Guessed);
+    // A console address in the environment shows that the user means `lode server`.
+    let api = at(DEFAULT_API.to_string(), AddressSource::Named).filter(|_| configured.is_none() || console.is_none());
+    let (api, console) = match (api, console) {
+        (Some(api), Some(console)) => (api, console),
+        (api, console) => return Vec::from_iter(api.or(console)),
+    };
+    let is_console_listening = is_listening(&console.address);
+    if !is_listening(&api.address) {
+        // If neither listens, the error names both.
+        return if is_console_listening { vec![console] } else { vec![api, console] };
     }
-    if let Ok(address) = console_address(configured_console().as_deref()).parse() {
-        candidates.push(ChosenServer { address, source: AddressSource::Guessed });
-    }
-    // These are different stores, so one must not stand in when the other fails. If none listens, the error names both.
-    match candidates.iter().position(|candidate| is_listening(&candidate.address)) {
-        Some(found) => vec![candidates.swap_remove(found)],
-        None => candidates,
-    }
+    // `lode dev` serves most commands whatever their access key, so its success does not show that it was meant.
+    let check = |server: &ChosenServer| smol::block_on(api_servers::check_key(server.clone(), args));
+    let at_console = if is_console_listening { check(&console) } else { KeyCheck::NoStore };
+    let doubt = match (check(&api), at_console) {
+        (KeyCheck::Unknown | KeyCheck::NoCatalog, KeyCheck::Known) => return vec![console],
+        (KeyCheck::Unknown, KeyCheck::NoStore) => Some(format!(
+            "the store at {} does not know the access key from {}, and no `lode server` listens at {}: name your server \
+             with --server or LODE_SERVER",
+            api.address,
+            client_key::describe_source(args),
+            console.address
+        )),
+        (KeyCheck::Known, KeyCheck::Unknown) | (_, KeyCheck::NoStore) => None,
+        _ => Some(format!(
+            "two stores run on this machine: choose one with --server {} (`lode server`) or --server {} (`lode dev` or \
+             `lode api`), or with LODE_SERVER",
+            console.address, api.address
+        )),
+    };
+    vec![ChosenServer { doubt, ..api }]
 }
 
 /// The console address of the server that runs in this container, or else the one in the environment.

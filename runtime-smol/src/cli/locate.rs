@@ -65,7 +65,7 @@ struct AllHolders<'a> {
 /// Runs the command.
 pub(super) async fn run(args: &LocateArgs, output: Output) -> Result<(), Failure> {
     let servers = ApiServers::new(&args.cluster);
-    let object = Object::parse(&args.name, &servers)?;
+    let object = Object::parse(&args.name, &servers).await?;
     let target = match &object.place {
         Place::Http(name) => format!("/locate/{name}{}", if args.all { "?all=1" } else { "" }),
         Place::S3(path) => format!("{}?{LOCATE}={}", s3_target(path), if args.all { "all" } else { "first" }),

@@ -1,18 +1,17 @@
 //! Turns an object name from the command line into request targets.
 //!
-//! A name like `s3://BUCKET/KEY` normally uses the S3 API. Any other name uses the HTTP API, whose objects are in the bucket
-//! `objects`.
+//! A name like `s3://BUCKET/KEY` normally uses the S3 API. Any other name uses the HTTP API, and is only for a store without
+//! a catalog.
 
-use http_types::Method;
+pub(super) mod bare_name;
+
 use lode_core::object::{Bucket, ObjectPath};
 use lode_core::routes::s3_passage::PREFIX;
-use lode_smol::http::client::Request;
 
 use super::api_servers::ApiServers;
 use crate::startup::args::{NameArgs, VersionArg};
 use crate::startup::failure::Failure;
 use crate::startup::name::{UrlName, escape_for_query, for_people, object_name};
-use crate::startup::output::{Output, remark};
 use crate::startup::s3_url::S3Url;
 
 /// An object that the user has named.
@@ -34,12 +33,13 @@ impl Object {
     /// Parses the name, and chooses the API for it.
     ///
     /// # Errors
-    /// If no object can have this name.
-    pub(super) fn parse(args: &NameArgs, servers: &ApiServers) -> Result<Self, Failure> {
+    /// If no object can have this name, or if it lacks the bucket in a store that has buckets.
+    pub(super) async fn parse(args: &NameArgs, servers: &ApiServers) -> Result<Self, Failure> {
         let typed = args.name.as_os_str();
         let is_escaped = args.raw_name;
         let Some(S3Url { bucket, key }) = S3Url::parse(typed, is_escaped)? else {
             let name = object_name(typed, is_escaped)?;
+            bare_name::check(servers, typed).await?;
             return Ok(Self { given_name: name.told().to_owned(), place: Place::Http(name) });
         };
         let given_name = typed.to_string_lossy().into_owned();
@@ -65,13 +65,6 @@ impl Object {
         Self { given_name: format!("s3://{}/{}", path.bucket, path.key), place: Place::S3(path) }
     }
 
-    /// Gives a [hint](hint_at_bucket) if the user may have meant the start of this name as a bucket.
-    pub(super) async fn hint_at_bucket(&self, servers: &ApiServers, command: &str, output: Output) {
-        if !self.given_name.starts_with("s3://") && self.given_name.contains('/') {
-            hint_at_bucket(servers, command, &self.given_name, output).await;
-        }
-    }
-
     /// The name as the user gave it, for JSON.
     pub(super) fn given_name(&self) -> &str {
         &self.given_name
@@ -80,14 +73,6 @@ impl Object {
     /// The name as the user gave it, for messages.
     pub(super) fn for_people(&self) -> String {
         for_people(&self.given_name)
-    }
-
-    /// The name with its bucket, for messages. Users may mistake the start of a name without `s3://` for a bucket.
-    pub(super) fn with_bucket(&self) -> String {
-        match &self.place {
-            Place::Http(name) => format!("s3://objects/{}", for_people(name.told())),
-            Place::S3(_) => self.for_people(),
-        }
     }
 
     pub(super) const fn uses_s3_api(&self) -> bool {
@@ -113,22 +98,6 @@ impl Object {
             }
         })
     }
-}
-
-/// A name without `s3://` is in the bucket `objects`. If it begins with the name of another bucket, this says how to name that one,
-/// and returns true.
-pub(super) async fn hint_at_bucket(servers: &ApiServers, command: &str, name: &str, output: Output) -> bool {
-    let first_part = name.split('/').next().and_then(|part| part.parse::<Bucket>().ok());
-    let Some(bucket) = first_part.filter(|_| servers.has_key() && !output.is_quiet()) else { return false };
-    let response = servers.read(&Request::new(Method::Head, &format!("{PREFIX}{bucket}"))).await;
-    let exists = response.is_ok_and(|response| response.status() == 200);
-    if exists {
-        let name = for_people(name);
-        remark(&format!(
-            "hint: this has used s3://objects/{name}. For the bucket {bucket}, run `lode {command} s3://{name}`"
-        ));
-    }
-    exists
 }
 
 /// Returns the path of an S3 request for this object.

@@ -37,26 +37,23 @@ struct Report<'a> {
 /// Runs the command.
 pub(super) async fn run(args: &PutArgs, output: Output) -> Result<(), Failure> {
     let Operands { name, file } = Operands::parse(&args.name, args.file.as_deref())?;
-    let servers = ApiServers::new(&args.cluster);
-    let object = Object::parse(&name, &servers)?;
     let mut source = Source::open(file)?;
+    let servers = ApiServers::new(&args.cluster);
+    let object = Object::parse(&name, &servers).await?;
     let progress = Progress::new(output, true, "put");
     let content_type = content_type(args, &name.name, file);
     let stored = upload(&servers, &object, &mut source, content_type.as_deref(), &progress).await?;
     let summary = progress.summary(stored.bytes);
     let caveat = if stored.verified { "" } else { "; not verified, because the server sent no checksum" };
     let origin = if file.is_none() { " from standard input" } else { "" };
-    let message = format!("stored {}{origin}: {summary}{caveat}\n", object.with_bucket());
+    let message = format!("stored {}{origin}: {summary}{caveat}\n", object.for_people());
     let report = Report {
         name: object.given_name(),
         size_bytes: stored.bytes,
         checksum: stored.checksum.to_string(),
         verified: stored.verified,
     };
-    output.done(&message, &to_json(&report))?;
-    drop(progress);
-    object.hint_at_bucket(&servers, "put", output).await;
-    Ok(())
+    output.done(&message, &to_json(&report))
 }
 
 /// Stores a file with the content type for its extension, and returns its size.

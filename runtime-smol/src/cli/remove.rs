@@ -10,7 +10,7 @@ use super::cluster::{header, refusal, small_body};
 use super::confirm::confirm;
 use super::folder::{Folder, Outcome, Tally};
 use super::list::ListedObject;
-use super::object::{Object, s3_target};
+use super::object::{Object, bare_name, s3_target};
 use crate::startup::args::{RemoveArgs, VersionArg};
 use crate::startup::failure::Failure;
 use crate::startup::output::{Output, to_json};
@@ -36,7 +36,7 @@ pub(super) async fn run(args: &RemoveArgs, output: Output) -> Result<(), Failure
     if args.recursive {
         return remove_folder(&servers, args, output).await;
     }
-    let object = Object::parse(&args.name, &servers)?;
+    let object = Object::parse(&args.name, &servers).await?;
     let target = object.target(args.version.as_ref())?;
     if object.uses_s3_api() {
         require_existing(&servers, &target).await?;
@@ -51,6 +51,7 @@ async fn remove_folder(servers: &ApiServers, args: &RemoveArgs, output: Output) 
     if args.name.raw_name {
         return Err(Failure::Usage("-r does not work with --raw-name".to_owned()));
     }
+    bare_name::check(servers, &args.name.name).await?;
     let folder = &Folder::parse(&args.name.name)?;
     let is_empty = || {
         let message = format!("there are no objects in the folder {folder}");

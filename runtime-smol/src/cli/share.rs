@@ -14,7 +14,7 @@ use super::api_servers::ApiServers;
 use super::client_key;
 use super::cluster::refusal;
 use super::folder::Folder;
-use super::object::s3_target;
+use super::object::{bare_name, s3_target};
 use crate::startup::args::ShareArgs;
 use crate::startup::failure::Failure;
 use crate::startup::name::escape_for_query;
@@ -40,6 +40,8 @@ struct Caller {
 /// Runs the command.
 pub(super) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure> {
     let cluster = &args.common.cluster;
+    let servers = ApiServers::new(cluster);
+    bare_name::check(&servers, args.object.as_ref()).await?;
     let (bucket, key) = match S3Url::parse(args.object.as_ref(), false)? {
         Some(S3Url { bucket: Some(bucket), key }) if !key.is_empty() => (bucket, key),
         Some(_) | None => return Err(Failure::Usage("name one object, as in s3://BUCKET/KEY".to_owned())),
@@ -51,7 +53,7 @@ pub(super) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
         LinkError::Dots | _ => Failure::Usage(error.to_string()),
     })?;
     let signer = client_key::find(cluster)?.ok_or_else(|| Failure::Usage(client_key::missing()))?;
-    require_readable(&ApiServers::new(cluster), &s3_target(&path)).await?;
+    require_readable(&servers, &s3_target(&path)).await?;
     let caller: Caller = match Admin::new(cluster).get("whoami", &[]).await {
         Ok(response) => read_response(&response)?,
         // A server that does not serve S3 itself has no such call.

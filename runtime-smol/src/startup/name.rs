@@ -46,6 +46,19 @@ pub(crate) fn for_people(text: &str) -> String {
     text.chars().map(shown).collect()
 }
 
+/// Quotes a word for a shell. The result has no control characters, so it is safe to print.
+pub(crate) fn quote_for_shell(word: &str) -> String {
+    if word.contains(char::is_control) {
+        format!("$'{}'", word.as_bytes().escape_ascii())
+    } else if !word.is_empty()
+        && word.chars().all(|character| character.is_alphanumeric() || "/:._-@=,".contains(character))
+    {
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    }
+}
+
 /// Percent-encodes a text for the value of a parameter.
 pub(crate) fn escape_for_query(text: &OsStr) -> String {
     escape_except(text.as_bytes(), |byte| byte.is_ascii_alphanumeric() || b"-_.~/".contains(&byte))

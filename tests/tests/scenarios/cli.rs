@@ -192,17 +192,17 @@ fn bytes_that_were_turned_on_the_way_are_noticed() {
 fn the_copies_of_the_current_version_are_located() {
     let setting = Setting::start_with_catalog();
     let file = setting.file("photo", b"twelve bytes");
-    let _ = expect(&setting.lode(&["put", "holiday/photo.jpg", &file]), 0);
+    let _ = expect(&setting.lode(&["put", "s3://objects/holiday/photo.jpg", &file]), 0);
     let addresses: Vec<String> = setting.cluster.datas.iter().map(|data| data.address.to_string()).collect();
-    let all = ["locate", "holiday/photo.jpg", "--all", "--json"];
+    let all = ["locate", "s3://objects/holiday/photo.jpg", "--all", "--json"];
     wait::until_true(wait::LIMIT, "three copies", || {
         expect_json(&setting.lode(&all), 0)["holders"].as_array().is_some_and(|holders| holders.len() == 3)
     });
-    let one = expect(&setting.lode(&["locate", "holiday/photo.jpg"]), 0);
+    let one = expect(&setting.lode(&["locate", "s3://objects/holiday/photo.jpg"]), 0);
     assert!(addresses.iter().any(|address| *address == one.trim()), "{one}");
-    let _ = expect(&setting.lode(&["locate", "never"]), NOT_FOUND);
-    let _ = expect(&setting.lode(&["rm", "holiday/photo.jpg"]), 0);
-    let _ = expect(&setting.lode(&["locate", "holiday/photo.jpg"]), NOT_FOUND);
+    let _ = expect(&setting.lode(&["locate", "s3://objects/never"]), NOT_FOUND);
+    let _ = expect(&setting.lode(&["rm", "s3://objects/holiday/photo.jpg"]), 0);
+    let _ = expect(&setting.lode(&["locate", "s3://objects/holiday/photo.jpg"]), NOT_FOUND);
 }
 
 #[test]
@@ -359,17 +359,18 @@ fn a_file_goes_to_the_next_api_server_when_one_cannot_store_it() {
 fn names_are_as_long_as_the_server_takes_them() {
     let setting = Setting::start_with_catalog();
     let file = setting.file("f", b"hello");
-    for name in ["ab/".repeat(300), "ü".repeat(450)] {
+    for name in ["ab/".repeat(300) + "c", "ü".repeat(450)] {
         let target = format!("/objects/{}", name.replace('ü', "%C3%BC"));
         let _ = setting.cluster.apis[0].put(&target, b"by curl").expect(200);
-        assert_eq!(expect(&setting.lode(&["get", &name]), 0), "by curl");
-        let _ = expect(&setting.lode(&["put", &name, &file]), 0);
+        let url = format!("s3://objects/{name}");
+        assert_eq!(expect(&setting.lode(&["get", &url]), 0), "by curl");
+        let _ = expect(&setting.lode(&["put", &url, &file]), 0);
         assert_eq!(setting.cluster.apis[0].get(&target).expect(200).text(), "hello");
         // Without a catalog, such a name is too long.
         let without = Setting::start();
         let _ = expect(&without.lode(&["put", &name, &file]), USAGE);
     }
-    let _ = expect(&setting.lode(&["put", &"a".repeat(1025), &file]), USAGE);
+    let _ = expect(&setting.lode(&["put", &format!("s3://objects/{}", "a".repeat(1025)), &file]), USAGE);
 }
 
 /// None of these commands sends anything.

@@ -47,7 +47,7 @@ fn on_a_full_disk_objects_can_be_deleted_and_then_there_is_room_again() {
         let is_overwritten = http::put(dev.apis[0], &target(first), &[b'y'; 1024]).status() == 200;
         let expected = if is_overwritten { "y" } else { "x" }.repeat(1024);
         assert_eq!(http::get(dev.apis[1], &target(first)).expect(200).text(), expected);
-        let removed = lode::run(&["rm", &format!("small-{first}"), "--server", &dev.apis[0].to_string()]);
+        let removed = lode::run(&["rm", &format!("s3://objects/small-{first}"), "--server", &dev.apis[0].to_string()]);
         assert!(removed.status.success(), "{}", text(&removed.stderr));
         let _ = delete(&dev, &format!("{}?version=1", target(first + 1))).expect(204);
         (first + 2..first + DELETED).for_each(|number| drop(delete(&dev, &target(number)).expect(204)));

@@ -307,15 +307,15 @@ fn lode_takes_its_key_from_the_environment_or_a_file() {
     let (file, copy) = (doors.folder.join("file"), doors.folder.join("copy"));
     std::fs::write(&file, content::bytes("file", 3_000_000)).expect("a file can be written");
     let (file, copy) = (file.display().to_string(), copy.display().to_string());
-    let refused = doors.lode(None, &["put", "a/b c+é", &file]);
+    let refused = doors.lode(None, &["put", "s3://objects/a/b c+é", &file]);
     assert!(!refused.status.success() && said(&refused).contains("LODE_SECRET_KEY"), "{refused:?}");
     for arguments in [
-        ["put", "a/b c+é", &file].as_slice(),
-        &["get", "a/b c+é", &copy],
-        &["ls", "a/"],
-        &["versions", "a/b c+é"],
-        &["locate", "a/b c+é"],
-        &["rm", "a/b c+é"],
+        ["put", "s3://objects/a/b c+é", &file].as_slice(),
+        &["get", "s3://objects/a/b c+é", &copy],
+        &["ls", "s3://objects/a/"],
+        &["versions", "s3://objects/a/b c+é"],
+        &["locate", "s3://objects/a/b c+é"],
+        &["rm", "s3://objects/a/b c+é"],
     ] {
         let done = doors.lode(Some("a"), arguments);
         assert!(done.status.success(), "{arguments:?}: {}", said(&done));

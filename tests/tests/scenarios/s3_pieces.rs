@@ -240,7 +240,7 @@ fn the_plain_interface_knows_the_checksum_of_a_large_object() {
         (tag, versions["hash"].clone())
     });
     assert!(told[0] == told[1] && told[0].1.is_string(), "{told:?}");
-    let got = lode::run(&["get", "large", &copy, "--server", &api.to_string()]);
+    let got = lode::run(&["get", "s3://objects/large", &copy, "--server", &api.to_string()]);
     assert!(got.status.success(), "{}", String::from_utf8_lossy(&got.stderr));
     content::assert_same(&std::fs::read(&copy).expect("the copy is there"), &body, "the copy");
 }
@@ -253,7 +253,7 @@ fn lode_get_resumes_it() {
     let body = upload(&store, "large");
     let proxy = Proxy::start(store.dev.apis[0], Spoil::Cut { connections: 3, after_bytes: 4_000_000 });
     let copy = store.folder.join("copy").display().to_string();
-    let got = lode::run(&["get", "large", &copy, "--server", &proxy.address.to_string()]);
+    let got = lode::run(&["get", "s3://objects/large", &copy, "--server", &proxy.address.to_string()]);
     assert!(got.status.success(), "{}", String::from_utf8_lossy(&got.stderr));
     content::assert_same(&std::fs::read(&copy).expect("the copy is there"), &body, "the copy");
 }

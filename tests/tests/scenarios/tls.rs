@@ -101,8 +101,8 @@ fn a_cluster_with_tls_everywhere_works_and_gets_new_certificates() {
     let bytes: Vec<u8> = (0..=250).cycle().take(3 << 20).collect();
     fs::write(&file, &bytes).expect("the folder can be written");
     let copy = certificates.path("copy");
-    run(&["put", "large", &file, "--server", &server, "--tls-ca", &ca]);
-    run(&["get", "large", &copy, "--server", &server, "--tls-ca", &ca]);
+    run(&["put", "s3://objects/large", &file, "--server", &server, "--tls-ca", &ca]);
+    run(&["get", "s3://objects/large", &copy, "--server", &server, "--tls-ca", &ca]);
     assert!(fs::read(&copy).expect("it was written") == bytes);
     run(&["bench", "mixed", "--count", "100", "--keys", "10", "--server", &server, "--tls-ca", &ca, "--quiet"]);
     run(&[
@@ -136,13 +136,13 @@ fn a_cluster_with_tls_everywhere_works_and_gets_new_certificates() {
             renewed.get(server, "/healthz").status == 200
         });
     }
-    run(&["get", "large", &copy, "--server", &server, "--tls-ca", &renewed.ca()]);
+    run(&["get", "s3://objects/large", &copy, "--server", &server, "--tls-ca", &renewed.ca()]);
     let key = key_file.display().to_string();
     for data in &datas {
         run(&["scrub", &data.to_string(), "--tls-ca", &ca, "--cluster-key", &key]);
     }
     run(&["drain", &datas[2].to_string(), "--tls-ca", &ca, "--cluster-key", &key]);
-    run(&["get", "large", &copy, "--server", &server, "--tls-ca", &ca]);
+    run(&["get", "s3://objects/large", &copy, "--server", &server, "--tls-ca", &ca]);
     assert!(fs::read(&copy).expect("it was written") == bytes);
     cluster.assert_all_alive();
 }

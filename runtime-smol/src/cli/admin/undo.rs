@@ -19,6 +19,7 @@ use crate::cli::lenient_json::{self, Printable};
 use crate::startup::args::{UndoArgs, WhichChanges};
 use crate::startup::failure::Failure;
 use crate::startup::local_time;
+use crate::startup::name::quote_for_shell;
 use crate::startup::output::{Output, print, remark, to_json};
 use crate::startup::progress::Counting;
 
@@ -172,15 +173,4 @@ fn as_arguments(which: &WhichChanges) -> String {
     let url = if prefix.is_empty() { format!("s3://{bucket}") } else { format!("s3://{bucket}/{prefix}") };
     let exact = if which.exact { " --exact" } else { "" };
     quote_for_shell(&url) + exact
-}
-
-/// Quotes a word for a shell. The result has no control characters, so it is safe to print.
-fn quote_for_shell(word: &str) -> String {
-    if word.contains(char::is_control) {
-        format!("$'{}'", word.as_bytes().escape_ascii())
-    } else if word.chars().all(|character| character.is_alphanumeric() || "/:._-@".contains(character)) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
-    }
 }

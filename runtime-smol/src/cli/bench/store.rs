@@ -12,7 +12,7 @@ use super::page;
 use super::s3::S3;
 use super::work::{Operation, Step};
 use crate::cli::client_key::ClientKey;
-use crate::cli::local_server;
+use crate::cli::local_server::{self, ChosenServer};
 use crate::startup::args::BenchArgs;
 use crate::startup::failure::Failure;
 
@@ -62,7 +62,11 @@ impl Store {
         let url = args.s3.as_ref().or(args.url.as_ref());
         let names = match url {
             Some(url) => vec![url.server.clone()],
-            None => local_server::choose(&args.cluster).into_iter().map(|chosen| chosen.address).collect(),
+            None => {
+                let address =
+                    |chosen: ChosenServer| chosen.doubt.map_or(Ok(chosen.address), |doubt| Err(Failure::Usage(doubt)));
+                local_server::choose(&args.cluster).into_iter().map(address).collect::<Result<_, _>>()?
+            }
         };
         let path = url.map_or_else(|| "/objects/".to_owned(), |url| url.path.clone());
         let query = url.map(|url| url.query.clone()).unwrap_or_default();

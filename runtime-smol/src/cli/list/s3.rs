@@ -4,31 +4,16 @@ use http_types::Method;
 use lode_core::object::{Bucket, ObjectPath};
 use lode_core::routes::s3_passage::PREFIX;
 use lode_smol::http::client::Request;
-use serde::Serialize;
 use serde_json::Value;
 
-use super::{ListedObject, Page, Version, read_listing_body};
+use super::{ListedBucket, ListedObject, Page, Version, read_listing_body};
 use crate::cli::api_servers::ApiServers;
 use crate::cli::s3_answer::{self, Element};
 use crate::startup::failure::Failure;
 use crate::startup::name::escape_for_query;
-use crate::startup::output::{Output, to_json};
 
-/// What `lode ls s3:// --json` prints.
-#[derive(Serialize)]
-struct BucketList {
-    listing: Vec<ListedBucket>,
-}
-
-#[derive(Serialize)]
-struct ListedBucket {
-    bucket: String,
-    created: String,
-}
-
-/// Prints the buckets that the access key may see.
-pub(super) async fn buckets(servers: &ApiServers, output: Output) -> Result<(), Failure> {
-    let mut text = String::new();
+/// Fetches the buckets that the access key may see.
+pub(super) async fn buckets(servers: &ApiServers) -> Result<Vec<ListedBucket>, Failure> {
     let mut listing = Vec::new();
     let mut query = String::new();
     loop {
@@ -36,15 +21,14 @@ pub(super) async fn buckets(servers: &ApiServers, output: Output) -> Result<(), 
         let next = get_xml(servers, &target, |document| {
             for bucket in document.children(&["Buckets"]).flat_map(|buckets| buckets.children(&["Bucket"])) {
                 let name: Bucket = bucket.parse("Name")?;
-                let created = bucket.parse("CreationDate")?;
-                text += &format!("s3://{name}/\n");
+                let created = Some(bucket.parse("CreationDate")?);
                 listing.push(ListedBucket { bucket: name.as_str().to_owned(), created });
             }
             Ok(document.optional_text("ContinuationToken").map(escaped))
         });
         match next.await? {
             Some(token) => query = format!("?continuation-token={token}"),
-            None => return output.answer(&text, &to_json(&BucketList { listing })),
+            None => return Ok(listing),
         }
     }
 }

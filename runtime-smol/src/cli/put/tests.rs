@@ -36,7 +36,7 @@ fn broken_server() -> SocketAddr {
 
 fn arguments(servers: &[SocketAddr], file: &Path) -> PutArgs {
     let servers: Vec<String> = servers.iter().map(ToString::to_string).collect();
-    let line = ["lode", "put", "name", file.to_str().unwrap(), "-q", "-s", &servers.join(",")];
+    let line = ["lode", "put", "s3://objects/name", file.to_str().unwrap(), "-q", "-s", &servers.join(",")];
     let command = Cli::try_parse_from(line).unwrap().command;
     let Command::Put(args) = command else { panic!("{command:?} is no put") };
     args

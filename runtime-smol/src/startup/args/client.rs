@@ -140,7 +140,7 @@ pub(crate) struct StatusArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct NameArgs {
-    /// s3://BUCKET/KEY, or an object key in the bucket `objects`; not URL-encoded
+    /// s3://BUCKET/KEY, not URL-encoded; in a store without a catalog, just the name
     pub(crate) name: OsString,
 
     /// NAME is already percent-encoded, as in a URL: a%20b%2Fc
@@ -176,10 +176,11 @@ impl fmt::Display for VersionArg {
 
 #[derive(Debug, Args)]
 pub(crate) struct ClusterArgs {
-    /// API server, or console address of `lode server` [default: 127.0.0.1:7401, or else 127.0.0.1:9001]
+    /// API server, or console address of `lode server` [default: 127.0.0.1:9001 or 127.0.0.1:7401]
     ///
-    /// Write HOST:PORT, :PORT for this machine, or http(s)://HOST:PORT. If LODE_CONSOLE_ADDRESS or MINIO_CONSOLE_ADDRESS is
-    /// set, it takes the place of 127.0.0.1:9001. In a container with a single `lode server`, that server's address does.
+    /// Write HOST:PORT, :PORT for this machine, or http(s)://HOST:PORT. If stores run at both default addresses, the command uses
+    /// the only one that knows your access key. LODE_CONSOLE_ADDRESS or MINIO_CONSOLE_ADDRESS replaces both defaults. In a
+    /// container with a single `lode server`, that server's address does.
     ///
     /// Repeat the option or separate several with commas. If a server cannot be reached, the next one is tried. Reads are
     /// also tried on the next one if a server answers with an error.

@@ -14,8 +14,9 @@ use crate::startup::exit::EXIT_STATUS_HELP;
 #[derive(Debug, Args)]
 #[command(after_help = LIST_EXAMPLES, after_long_help = format!("{LIST_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct ListArgs {
-    /// s3:// to list buckets, s3://BUCKET/PREFIX, or a prefix in the bucket `objects`
-    pub(crate) prefix: Option<OsString>,
+    /// Bucket, folder or object [default: list the buckets]
+    #[arg(value_name = "s3://BUCKET[/FOLDER]")]
+    pub(crate) path: Option<OsString>,
 
     /// Also list the contents of folders
     #[arg(short, long)]
@@ -47,16 +48,14 @@ pub(crate) struct VersionsArgs {
 
 const LIST_EXAMPLES: &str = "\
 Examples:
-  lode ls s3://
+  lode ls
   lode ls s3://photos/holiday/
-  lode ls holiday/
-  lode ls --recursive --json | jq '[.listing[].size] | add'
+  lode ls s3://photos --recursive --json | jq '[.listing[].size] | add'
 ";
 
 const VERSIONS_EXAMPLES: &str = "\
 Examples:
   lode versions s3://photos/holiday/photo.jpg
-  lode versions holiday/photo.jpg
-  lode get holiday/photo.jpg old.jpg --version 3
-  lode rm holiday/photo.jpg --version 7        if 7 is the delete marker, restores the object
+  lode get s3://photos/holiday/photo.jpg old.jpg --version 3
+  lode rm s3://photos/holiday/photo.jpg --version 7    restores it, if 7 is the delete marker
 ";
