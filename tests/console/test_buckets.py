@@ -124,7 +124,7 @@ class Buckets(Browsing):
         self.button("Add a rule").click()
         self.fill({"Name": "<old> & logs", "Delete objects after (days)": "30"})
         self.sees("this rule is for the whole bucket")
-        self.fill({"Prefix": "logs/"})
+        self.fill({"Folder": "logs"})
         self.fill({"Remove old versions after (days)": "7", "Old versions to keep": "2"})
         self.page.get_by_text("Only certain sizes or tags").click()
         self.fill({"Larger than": "1"})
@@ -172,9 +172,11 @@ class Buckets(Browsing):
         self.assertEqual(code_of(lambda: self.s3.get_bucket_cors(Bucket=bucket)), "NoSuchCORSConfiguration")
 
     def test_minio_lifecycle_options_survive_an_edit(self):
-        self.log_in(page_of(self.new_bucket(), "lifecycle"))
+        bucket = self.new_bucket()
+        self.log_in(page_of(bucket, "lifecycle"))
         self.button("Add a rule").click()
-        self.fill({"Name": "logs", "Prefix": "logs/", "Delete objects after (days)": "30", "Old versions to keep": "3"})
+        self.fill({"Name": "logs", "Folder": "log", "Delete objects after (days)": "30", "Old versions to keep": "3"})
+        self.dialog.get_by_label("Also match longer names").check()
         self.dialog.get_by_label("remove all its versions too").check()
         self.confirm("Save")
         self.sees("Deletes objects after 30 days, with all their versions. Removes old versions, except the latest 3.")
@@ -182,6 +184,7 @@ class Buckets(Browsing):
         self.fill({"Delete objects after (days)": "60"})
         self.confirm("Save")
         self.sees("Deletes objects after 60 days, with all their versions. Removes old versions, except the latest 3.")
+        self.assertEqual(self.s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"][0]["Filter"], {"Prefix": "log"})
 
     def test_space_is_shown_by_folder(self):
         bucket = self.new_bucket()

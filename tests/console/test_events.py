@@ -62,7 +62,7 @@ class Events(Browsing):
         self.go(page_of(bucket, "events"))
         self.button("Add a rule").click()
         self.dialog.get_by_label("Target").select_option("thumbs:webhook")
-        self.fill({"Prefix": ODD, "Suffix": ".jpg"})
+        self.fill({"Folder": ODD, "Suffix": ".jpg"})
         self.check("event-rule-add")
         self.confirm("Save")
         self.sees(f"prefix {ODD}", self.main)

@@ -149,7 +149,7 @@ class Details(Commands):
             self.assertEqual(self.get(f"{self.url}/{key}"), key.encode())
         listed = [(entry["name"], entry["size"], entry["etag"]) for entry in self.lode("ls", "-r", self.url)["listing"]]
         self.assertEqual(listed, [(entry["Key"], entry["Size"], entry["ETag"]) for entry in S3.list_objects_v2(Bucket=self.bucket)["Contents"]])
-        self.assertEqual(self.lode("ls", f"{self.url}/é")["listing"], [{"prefix": "é漢/"}])
+        self.assertEqual(self.lode("ls", f"{self.url}/é", "--prefix")["listing"], [{"prefix": "é漢/"}])
         self.assertIn(":", self.lode("locate", f"{self.url}/.")["holder"])
         self.assertGreaterEqual(len(self.lode("locate", "--all", f"{self.url}/.")["holders"]), 2)
         self.assertIn("not empty", self.refused(FAILED, "bucket_not_empty", "bucket", "delete", self.bucket))

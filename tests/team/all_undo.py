@@ -148,7 +148,7 @@ class Disasters(Accidents):
         keys = [f"{number:03}" for number in range(101)]
         self.put(self.bucket("photos"), *keys, *keys)
         for key in [*keys, "000", ""]:
-            self.on_machine("purge", f"s3://photos/{key}", "--until", "now", "--yes", status=2 if key == "100" else 0)
+            self.on_machine("purge", f"s3://photos/{key}", "--prefix", "--until", "now", "--yes", status=2 if key == "100" else 0)
         self.assertEqual(self.windows()[0]["kept"]["versions"], 0)
 
     def test_a_purge_frees_a_full_disk(self) -> None:

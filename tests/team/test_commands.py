@@ -2,8 +2,9 @@
 
 import json
 import unittest
+from datetime import UTC, datetime, timedelta
 
-from harness import ROOT, Store, client, code_of, scratch
+from harness import ROOT, Store, client, code_of, scratch, until
 
 
 def key_file(key, names=("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")):
@@ -56,3 +57,28 @@ class Commands(unittest.TestCase):
         self.assertEqual((self.keys_in("named"), self.keys_in("objects")), (["a"], []))
         self.assertIn("s3://named/\n", self.lode("ls"))
         self.assertNotIn("lode.", self.lode("bucket", "list"))
+
+    def test_a_path_is_a_folder_in_every_command(self):
+        others = ["raw-final/a", "raw.jpg"]
+        self.bucket("paths", "--undo", "1h")
+        start = datetime.now(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+        until("the clock has moved on", lambda: datetime.now(UTC) - datetime.fromisoformat(start) > timedelta(milliseconds=2))
+        self.bucket("paths", keys=["raw/a", *others] * 2)
+
+        def listed(*words):
+            return [one["name"] for one in json.loads(self.lode("ls", "-r", "--json", *words))["listing"]]
+
+        self.assertEqual([listed("s3://paths/raw"), listed("s3://paths/raw.jpg"), listed("s3://paths/ra")], [["raw/a"], ["raw.jpg"], []])
+        self.assertEqual(listed("s3://paths/raw", "--prefix"), [*others, "raw/a"])
+        self.assertEqual({json.loads(line)["key"] for line in self.lode("history", "s3://paths/raw", "--json").splitlines()}, {"raw/a"})
+        undo = ["undo", "--to", start, "--yes"]
+        self.assertIn("s3://paths/raw.jpg --exact", self.lode(*undo, "s3://paths/raw.jpg", status=2))
+        self.lode(*undo, "s3://paths/raw")
+        self.assertEqual(self.keys_in("paths"), others)
+
+        purge = ["catalog", "purge", "--until", "now", "--catalog", "sqlite:disk/lode.sys/catalog/catalog.db"]
+        self.assertIn("2 kept versions with 4 B in s3://paths/raw/,", self.lode(*purge, "s3://paths/raw", status=2))
+        self.assertIn("purged versions: 2 ", self.lode(*purge, "s3://paths/raw", "--yes"))
+        self.assertIn("add --prefix", self.lode(*purge, "s3://paths/raw.jpg", "--yes", status=2))
+        self.assertIn("2 kept versions with 4 B?", self.lode("catalog", "set-undo", "paths", "off", *purge[-2:], status=2))
+        self.assertIn("purged versions: 2 ", self.lode(*purge, "s3://paths/raw", "--prefix", "--yes"))

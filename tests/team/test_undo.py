@@ -31,7 +31,7 @@ class Commands(Accidents):
         after = self.objects("photos")
         history = self.lode("history", "s3://photos", "--since", "1h ago")
         self.assertRegex(history, r"deleted .* alice +127\.0\.0\.1 +odd \\u\{1b\}")
-        self.assertEqual(len(self.lode("history", "s3://photos/a", "--by", "alice", "--json").splitlines()), 2)
+        self.assertEqual(len(self.lode("history", "s3://photos/a", "--prefix", "--by", "alice", "--json").splitlines()), 2)
         self.assertIn("300 B in 3 kept versions", self.lode("status"))
         self.assertIn(b"lode_kept_bytes 300\n", signed("GET", f"{self.store.console}/metrics").data)
 
@@ -90,12 +90,12 @@ class Commands(Accidents):
         self.assertIn("needed for 2 versions", self.on_machine("encryption-keys"))
 
         self.on_machine("purge", "s3://first", "--until", "now", status=2)
-        self.assertIn("purged versions: 1 (", self.on_machine("purge", "s3://first/sec", "--until", "now", "--yes"))
+        self.assertIn("purged versions: 1 (", self.on_machine("purge", "s3://first/sec", "--prefix", "--until", "now", "--yes"))
         for _ in range(2):
             told = self.lode("undo", "s3://first", "--to", then, "--yes", status=1)
             self.assertIn('prefix "sec" are not restored', told)
             self.assertNotIn("nothing to undo", told)
-        self.undo("first/a", then)
+        self.undo("first/a", then, "--prefix")
         self.assertEqual(self.keys("first"), ["a"])
         self.on_machine("set-undo", "first", "off", "--yes")
         self.assertNotRegex(self.lode("bucket", "list"), "first .* undo")

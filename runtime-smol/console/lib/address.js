@@ -8,6 +8,11 @@ export function bucketPage(bucket, tab = "", parameters = {}) {
   return `#/buckets/${encodeURIComponent(bucket)}${tab && `/${tab}`}${given && `?${given}`}`;
 }
 
+/** The prefix of a folder's objects. Its final slash keeps `raw-final/` out of the folder `raw`. @param {string} folder */
+export function folderPrefix(folder) {
+  return folder && folder.replace(/\/?$/, "/");
+}
+
 /** @param {string} bucket @param {string} prefix */
 export function folderPage(bucket, prefix) {
   return bucketPage(bucket, "", { prefix });

@@ -1,5 +1,6 @@
 // Forms, their fields, and dialogs.
 
+import { folderPrefix } from "./address.js";
 import { fill, h, name } from "./dom.js";
 import { UNITS } from "./format.js";
 import { button, messageOf, notice } from "./widgets.js";
@@ -46,6 +47,24 @@ export function select(labels, chosen, attributes = {}) {
 export function checkbox(label, checked, attributes = {}) {
   const control = h("input", { type: "checkbox", checked, ...attributes });
   return { control, shown: h("label", { class: "choice" }, control, h("span", {}, label)) };
+}
+
+/**
+ * A field for folders, which reads them as prefixes. Matching all names that begin with a text takes a tick in a checkbox.
+ * @param {string} label
+ * @param {HTMLInputElement | HTMLTextAreaElement} control It has one folder in each line.
+ * @param {Content} [hint]
+ */
+export function folderField(label, control, hint) {
+  const lacksSlash = () => control.value.split("\n").some((line) => line !== folderPrefix(line));
+  // A stored prefix without a slash must stay as it is.
+  const bare = checkbox("Also match longer names, as raw matches raw-final/", lacksSlash());
+  const adjust = () => (bare.shown.hidden = !lacksSlash());
+  control.addEventListener("input", adjust);
+  adjust();
+  const shown = field(label, control, hint);
+  shown.append(bare.shown);
+  return { shown, prefixOf: (/** @type {string} */ typed) => (bare.control.checked ? typed : folderPrefix(typed)) };
 }
 
 /** A size with a choice of units. Empty means none. @param {string} label @param {number | undefined} bytes @param {Content} [hint] */

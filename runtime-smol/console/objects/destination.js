@@ -1,5 +1,6 @@
 // The choice of a bucket and a folder, by typing or by clicking through the folders.
 
+import { folderPrefix } from "../lib/address.js";
 import { fill, h, objectName, plainName } from "../lib/dom.js";
 import { field, input, select } from "../lib/forms.js";
 import { pause } from "../lib/http.js";
@@ -51,6 +52,6 @@ export function destination(bucket, prefix, closed) {
   browse(0);
   return {
     shown: [field("Bucket", buckets), field("Folder", path, "Choose one, or type a new one."), folders],
-    read: () => ({ bucket: buckets.value, prefix: typed() && typed().replace(/\/?$/, "/") }),
+    read: () => ({ bucket: buckets.value, prefix: folderPrefix(typed()) }),
   };
 }

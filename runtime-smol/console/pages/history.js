@@ -6,7 +6,7 @@ import { justBefore, readCounts } from "../history/spikes.js";
 import { Timeline } from "../history/timeline.js";
 import { undo, undoInto } from "../history/undo.js";
 import { extendButton, keptBy, lengthOf, readWindows, shortening, windowCard } from "../history/windows.js";
-import { bucketPage } from "../lib/address.js";
+import { bucketPage, folderPrefix } from "../lib/address.js";
 import { admin, may } from "../lib/admin.js";
 import { fill, h } from "../lib/dom.js";
 import { exactly, iso, moment } from "../lib/format.js";
@@ -68,7 +68,7 @@ class History {
       this.start + 1,
     );
     /** @type {State} */
-    this.state = { prefix: parameters.get("prefix") ?? "", by: parameters.get("by") ?? undefined, from, until, to, last };
+    this.state = { prefix: folderPrefix(parameters.get("prefix") ?? ""), by: parameters.get("by") ?? undefined, from, until, to, last };
   }
 
   get #scope() {

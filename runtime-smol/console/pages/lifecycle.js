@@ -3,7 +3,7 @@
 import { showRules } from "../buckets/rules.js";
 import { h, name } from "../lib/dom.js";
 import { counted, size } from "../lib/format.js";
-import { checkbox, count, field, input, sizeField, tagFields } from "../lib/forms.js";
+import { checkbox, count, field, folderField, input, sizeField, tagFields } from "../lib/forms.js";
 import { group, leaf, tagXml, tagsIn, text } from "../lib/s3.js";
 import { badge } from "../lib/widgets.js";
 
@@ -59,6 +59,7 @@ function edit(rule) {
     input(value("ID"), { required: true, maxlength: 255 }),
     input(value("Prefix"), { placeholder: "The whole bucket" }),
   ];
+  const folder = folderField("Folder", prefix);
   const [above, below] = [
     sizeField("Larger than", bytes("ObjectSizeGreaterThan")),
     sizeField("Smaller than", bytes("ObjectSizeLessThan")),
@@ -87,7 +88,7 @@ function edit(rule) {
     askIfSweeping();
     if (sure.control.required && !sure.control.checked) throw new Error("Tick the checkbox to confirm what this rule deletes.");
     const sizes = [leaf("ObjectSizeGreaterThan", above.read()), leaf("ObjectSizeLessThan", below.read())];
-    const filters = [leaf("Prefix", prefix.value), ...tags.read().map(tagXml), ...sizes].filter(Boolean);
+    const filters = [leaf("Prefix", folder.prefixOf(prefix.value)), ...tags.read().map(tagXml), ...sizes].filter(Boolean);
     const expiry = [
       leaf("Days", days.value),
       leaf("Date", date.value && `${date.value}T00:00:00Z`),
@@ -110,7 +111,7 @@ function edit(rule) {
   const hasMore = tagsIn(rule).length > 0 || Boolean(value("ObjectSizeGreaterThan") || value("ObjectSizeLessThan"));
   const more = h("div", { class: "stack" }, h("div", { class: "columns" }, above.shown, below.shown), tags.shown);
   const shown = [
-    h("div", { class: "columns" }, field("Name", id), field("Prefix", prefix)),
+    h("div", { class: "columns" }, field("Name", id), folder.shown),
     h("details", { open: hasMore }, h("summary", {}, "Only certain sizes or tags"), more),
     h("div", { class: "columns" }, field("Delete objects after (days)", days), field("Or from this date on", date)),
     allVersions.shown,

@@ -3,7 +3,7 @@
 import { showRules } from "../buckets/rules.js";
 import { admin, may } from "../lib/admin.js";
 import { h, name, objectName } from "../lib/dom.js";
-import { checkbox, field, input, select } from "../lib/forms.js";
+import { checkbox, field, folderField, input, select } from "../lib/forms.js";
 import { children, group, leaf, text } from "../lib/s3.js";
 import { notice } from "../lib/widgets.js";
 
@@ -88,17 +88,18 @@ function edit(rule, targets) {
     checkbox(EVENTS.get(event) ?? name(event), stored.events.includes(event), { value: event }),
   );
   const prefix = input(stored.prefix, { placeholder: "uploads/" });
+  const folder = folderField("Folder", prefix, "Optional.");
   const suffix = input(stored.suffix, { placeholder: ".jpg" });
   const read = () => {
     const chosen = events.filter(({ control }) => control.checked).map(({ control }) => leaf("Event", control.value));
     if (!chosen.length) throw new Error("Choose at least one event.");
-    const filter = group("Filter", group("S3Key", filterXml("prefix", prefix.value), filterXml("suffix", suffix.value)));
+    const filter = group("Filter", group("S3Key", filterXml("prefix", folder.prefixOf(prefix.value)), filterXml("suffix", suffix.value)));
     return leaf("Id", text(rule, "Id")) + leaf(stored.targetTag, target.control.value.trim()) + chosen.join("") + filter;
   };
   const shown = [
     target.shown,
     h("fieldset", { class: "chooser" }, h("legend", {}, "Events"), ...events.map((event) => event.shown)),
-    h("div", { class: "columns" }, field("Prefix", prefix, "Optional."), field("Suffix", suffix, "Optional.")),
+    h("div", { class: "columns" }, folder.shown, field("Suffix", suffix, "Optional.")),
   ];
   return { shown, read };
 }

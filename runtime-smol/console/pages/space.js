@@ -1,7 +1,7 @@
 // What takes the space in a bucket, by folder. The server counts a page at a time, and the table grows with each page.
 
 import { crumbs, showTab } from "../buckets/frame.js";
-import { bucketPage } from "../lib/address.js";
+import { bucketPage, folderPrefix } from "../lib/address.js";
 import { admin } from "../lib/admin.js";
 import { h, name, objectName, patch } from "../lib/dom.js";
 import { counted, number, size } from "../lib/format.js";
@@ -32,7 +32,7 @@ const MOST_ROWS = 200;
 /** @param {Page} page */
 export async function open(page) {
   const { bucket, parameters } = page;
-  const prefix = parameters.get("prefix") ?? "";
+  const prefix = folderPrefix(parameters.get("prefix") ?? "");
   const addressOf = (/** @type {string} */ folder) => bucketPage(bucket, "space", { prefix: folder });
   /** @type {Map<string, Folder>} */
   const folders = new Map();

@@ -13,7 +13,7 @@ use crate::startup::failure::Failure;
 use crate::startup::name::{escape_for_query, for_people};
 use crate::startup::output::{Output, to_json};
 use crate::startup::progress::{Counting, counted, size};
-use crate::startup::s3_url::S3Url;
+use crate::startup::s3_url::{S3Url, folder_prefix};
 
 /// How many objects are worked on at a time.
 const CONCURRENCY: usize = 8;
@@ -36,8 +36,7 @@ impl Folder {
             let typed = for_people(&typed.to_string_lossy());
             return Err(Failure::Usage(format!("{typed} names no bucket: write s3://BUCKET or s3://BUCKET/FOLDER")));
         };
-        let prefix = if key.is_empty() || key.ends_with('/') { key } else { key + "/" };
-        Ok(Self { bucket, prefix })
+        Ok(Self { bucket, prefix: folder_prefix(&key) })
     }
 
     /// The object with this name in the folder.

@@ -16,9 +16,9 @@ use super::object::{Object, Place, bare_name, uses_http_api};
 use crate::startup::args::{ListArgs, VersionsArgs};
 use crate::startup::failure::Failure;
 use crate::startup::name::{UrlName, escape_for_query, for_people};
-use crate::startup::output::{Output, print, to_json};
+use crate::startup::output::{Output, print, remark, to_json};
 use crate::startup::progress::size;
-use crate::startup::s3_url::S3Url;
+use crate::startup::s3_url::{S3Url, folder_prefix};
 
 /// How many objects one request asks for.
 const PAGE_SIZE: usize = 1000;
@@ -107,8 +107,14 @@ pub(super) async fn objects(args: &ListArgs, output: Output) -> Result<(), Failu
     let Some(url) = S3Url::parse(&typed, false)? else { return Err(no_catalog()) };
     let Some(bucket) = &url.bucket else { return buckets(&servers, output).await };
     let lister = Lister { servers: &servers, bucket, is_recursive: args.recursive };
-    let prefix = url.key.clone();
+    let prefix = if args.prefix { url.key.clone() } else { folder_prefix(&url.key) };
     let mut page = lister.page(&prefix, None).await?;
+    if page.is_empty() && prefix != url.key {
+        page = lister.only_object(&url.key).await?;
+        if page.is_empty() && !output.is_json() && !output.is_quiet() {
+            remark("There is no such folder or object. To list all names that begin like this, add --prefix.");
+        }
+    }
     let mut json = JsonListing::default();
     loop {
         if output.is_json() {
@@ -138,6 +144,19 @@ impl Lister<'_> {
         } else {
             s3::page(self.servers, self.bucket, &query, next).await
         }
+    }
+
+    /// Returns a page that has the object with this key, if it exists, and nothing else.
+    async fn only_object(&self, key: &str) -> Result<Page, Failure> {
+        let mut objects = match self.page(key, None).await {
+            Ok(page) => page.objects,
+            // An access key may be limited to the folder of this name.
+            Err(Failure::Refused { status: 403, .. }) => Vec::new(),
+            Err(failure) => return Err(failure),
+        };
+        // A key sorts before all others that begin with it, so it is on the first page.
+        objects.retain(|object| object.name == key);
+        Ok(Page { objects, prefixes: Vec::new(), next: None })
     }
 }
 
@@ -210,6 +229,10 @@ async fn http_versions(servers: &ApiServers, name: &UrlName) -> Result<Vec<Versi
 }
 
 impl Page {
+    const fn is_empty(&self) -> bool {
+        self.objects.is_empty() && self.prefixes.is_empty() && self.next.is_none()
+    }
+
     fn to_text(&self) -> String {
         let folder = |prefix: &String| format!("{:>10}  {:24}  {}\n", "", "", for_people(prefix));
         let object = |ListedObject { name, size: bytes, modified, .. }: &ListedObject| {

@@ -41,6 +41,11 @@ impl S3Url {
     }
 }
 
+/// Returns the prefix of the object keys in a folder. It is empty or ends with a slash, so that the folder `a` never includes `ab`.
+pub(crate) fn folder_prefix(folder: &str) -> String {
+    if folder.is_empty() || folder.ends_with('/') { folder.to_owned() } else { format!("{folder}/") }
+}
+
 /// Whether the text begins with `s3://`.
 pub(crate) fn is_s3_url(typed: &OsStr) -> bool {
     without_scheme(typed.as_bytes()).is_some()

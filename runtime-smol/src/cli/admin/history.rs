@@ -9,7 +9,7 @@ use super::pages::Pages;
 use crate::cli::lenient_json::{self, Printable, or_default};
 use crate::startup::args::HistoryArgs;
 use crate::startup::failure::Failure;
-use crate::startup::output::{Output, print};
+use crate::startup::output::{Output, print, remark};
 use crate::startup::progress::size;
 
 #[derive(Default, Deserialize)]
@@ -46,7 +46,8 @@ pub(in crate::cli) async fn run(args: &HistoryArgs, output: Output) -> Result<()
         .with("since", args.since.map(Timestamp))
         .with("until", until)
         .with("at", until);
-    let mut remaining = args.limit.unwrap_or(usize::MAX);
+    let limit = args.limit.unwrap_or(usize::MAX);
+    let mut remaining = limit;
     // The heading is printed with the first page, so that it does not appear above an error.
     let mut lines =
         if output.is_json() { String::new() } else { format_row(["TIME", "WHAT", "SIZE", "WHO", "FROM", "KEY"]) };
@@ -64,6 +65,11 @@ pub(in crate::cli) async fn run(args: &HistoryArgs, output: Output) -> Result<()
         }
         print(&lines)?;
         lines.clear();
+    }
+    if remaining == limit && args.which.is_taken_for_folder() && !output.is_json() && !output.is_quiet() {
+        remark(
+            "This folder has no such changes. For one object, add --exact; for all names that begin like this, --prefix.",
+        );
     }
     Ok(())
 }

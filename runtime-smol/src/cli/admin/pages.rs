@@ -34,12 +34,12 @@ impl Pages {
         call_name: &'static str,
         which: &WhichChanges,
     ) -> Result<Self, Failure> {
-        let WhichChanges { folder: (bucket, prefix), exact, by } = which;
-        if *exact && prefix.is_empty() {
+        let WhichChanges { path, exact, by } = which;
+        if *exact && path.typed.key.is_empty() {
             return Err(Failure::Usage("--exact needs an object key: write s3://BUCKET/KEY".to_owned()));
         }
         let selector = if *exact { "key" } else { "prefix" };
-        let query = vec![("bucket", bucket.to_string()), (selector, prefix.clone())];
+        let query = vec![("bucket", path.typed.bucket.to_string()), (selector, which.key_or_prefix())];
         let pages = Self { admin: Admin::new(cluster), method, call_name, query, cursor: Some(String::new()) };
         Ok(pages.with("by", by.as_ref()))
     }

@@ -52,6 +52,9 @@ pub(in crate::cli) async fn run(args: &UndoArgs, output: Output) -> Result<(), F
         done: None,
         undo_to: None,
     };
+    if plan.key_count() == 0 && args.which.is_taken_for_folder() {
+        refuse_object_as_folder(args, &plan).await?;
+    }
     if !plan.changes_anything() {
         output.done(&(plan_text + explain_empty_plan(&plan, args)), &to_json(&report))?;
         return plan.require_complete();
@@ -78,10 +81,34 @@ pub(in crate::cli) async fn run(args: &UndoArgs, output: Output) -> Result<(), F
     done.require_complete()
 }
 
+/// Fails if the path names an object that has changed. A script that meant this object must not hear that there is nothing to undo.
+async fn refuse_object_as_folder(args: &UndoArgs, plan: &Summary) -> Result<(), Failure> {
+    let object = WhichChanges { exact: true, ..args.which.clone() };
+    let mut pages = pages_for(&object, args, Method::Get)?.with("to", plan.header.to.as_str());
+    let page: Page = match pages.next().await {
+        Ok(response) => lenient_json::read(&response.unwrap_or_default()),
+        // The user's permissions may end at the folder.
+        Err(Failure::Refused { status: 403, .. }) => return Ok(()),
+        Err(failure) => return Err(failure),
+    };
+    if page.keys.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::Usage(format!(
+        "the folder {} has nothing to undo, but the object of that name has: write {}",
+        as_arguments(&args.which),
+        as_arguments(&object)
+    )))
+}
+
 fn undo_pages(args: &UndoArgs, method: Method) -> Result<Pages, Failure> {
+    pages_for(&args.which, args, method)
+}
+
+fn pages_for(which: &WhichChanges, args: &UndoArgs, method: Method) -> Result<Pages, Failure> {
     // `--into` has a call of its own, because an older server would ignore a new parameter of `undo`, and change the source bucket.
     let call_name = if args.into.is_some() { "undo-into" } else { "undo" };
-    let pages = Pages::new(&args.common.cluster, method, call_name, &args.which)?;
+    let pages = Pages::new(&args.common.cluster, method, call_name, which)?;
     Ok(pages.with("into", args.into.as_ref()).with("all-versions", args.all_versions.then_some(true)))
 }
 
@@ -160,6 +187,8 @@ fn explain_empty_plan(plan: &Summary, args: &UndoArgs) -> &'static str {
         ""
     } else if args.which.by.is_some() {
         "There is nothing to undo. Check the name after --by: `lode history` shows who has made changes.\n"
+    } else if args.which.is_taken_for_folder() {
+        "There is nothing to undo in this folder. For all names that begin like this, add --prefix.\n"
     } else if args.into.is_some() {
         "There is nothing to restore: no such objects existed at that time.\n"
     } else {
@@ -169,8 +198,15 @@ fn explain_empty_plan(plan: &Summary, args: &UndoArgs) -> &'static str {
 
 /// Writes the selected objects as arguments that the user can paste into a shell.
 fn as_arguments(which: &WhichChanges) -> String {
-    let (bucket, prefix) = &which.folder;
-    let url = if prefix.is_empty() { format!("s3://{bucket}") } else { format!("s3://{bucket}/{prefix}") };
-    let exact = if which.exact { " --exact" } else { "" };
-    quote_for_shell(&url) + exact
+    let bucket = &which.path.typed.bucket;
+    let key = which.key_or_prefix();
+    let url = if key.is_empty() { format!("s3://{bucket}") } else { format!("s3://{bucket}/{key}") };
+    let option = if which.exact {
+        " --exact"
+    } else if which.path.prefix {
+        " --prefix"
+    } else {
+        ""
+    };
+    quote_for_shell(&url) + option
 }

@@ -15,7 +15,7 @@ use super::cluster_key::KeyFileArgs;
 use super::rebuild::{EarlierBuckets, SettingsArgs};
 use super::redundancy::Setting;
 use super::tls::CommandTlsArgs;
-use super::undo::{folder, window};
+use super::undo::{PathArgs, window};
 use super::values::{CatalogParser, address_or_disk, server_address};
 use crate::startup::exit::EXIT_STATUS_HELP;
 use crate::startup::local_time;
@@ -296,9 +296,8 @@ pub(crate) struct MoveArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct PurgeArgs {
-    /// Bucket and optional object key prefix; also works for a deleted bucket
-    #[arg(value_name = "s3://BUCKET[/PREFIX]", value_parser = folder)]
-    pub(crate) folder: (Bucket, String),
+    #[command(flatten)]
+    pub(crate) path: PathArgs,
 
     /// Erase versions overwritten or deleted up to this time: 2027-01-05T09:00:00Z, a local time, '2d ago', or now
     #[arg(long, value_name = "TIME", value_parser = local_time::read)]

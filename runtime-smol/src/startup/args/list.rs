@@ -18,6 +18,10 @@ pub(crate) struct ListArgs {
     #[arg(value_name = "s3://BUCKET[/FOLDER]")]
     pub(crate) path: Option<OsString>,
 
+    /// The path is the beginning of object keys, not a folder: `raw` also matches raw-final/ and raw.jpg
+    #[arg(long)]
+    pub(crate) prefix: bool,
+
     /// Also list the contents of folders
     #[arg(short, long)]
     pub(crate) recursive: bool,

@@ -11,9 +11,10 @@ use lode_core::s3::timestamp::Length;
 use super::team::Common;
 use crate::startup::exit::EXIT_STATUS_HELP;
 use crate::startup::local_time;
-use crate::startup::s3_url::{S3Url, bucket_named};
+use crate::startup::name::for_people;
+use crate::startup::s3_url::{S3Url, bucket_named, folder_prefix};
 
-/// Restore a bucket or prefix to its state at an earlier time
+/// Restore a bucket, folder or object to its state at an earlier time
 ///
 /// The bucket needs an undo window, which you set with `lode bucket set --undo`. You can also restore a deleted bucket.
 ///
@@ -79,19 +80,60 @@ pub(crate) struct HistoryArgs {
     pub(crate) common: Common,
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(crate) struct WhichChanges {
-    /// Bucket and optional object key prefix
-    #[arg(value_name = "s3://BUCKET[/PREFIX]", value_parser = folder)]
-    pub(crate) folder: (Bucket, String),
+    #[command(flatten)]
+    pub(crate) path: PathArgs,
 
-    /// Treat PREFIX as a complete object key
-    #[arg(long)]
+    /// The path names one object, not a folder
+    #[arg(long, conflicts_with = "prefix")]
     pub(crate) exact: bool,
 
     /// Only changes by this user or access key, or `lifecycle` for lifecycle rules
     #[arg(long, value_name = "WHO", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub(crate) by: Option<String>,
+}
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct PathArgs {
+    /// Bucket, or a folder in it; the bucket may have been deleted
+    #[arg(value_name = "s3://BUCKET[/FOLDER]", value_parser = bucket_path)]
+    pub(crate) typed: BucketPath,
+
+    /// The path is the beginning of object keys, not a folder: `raw` also matches raw-final/ and raw.jpg
+    #[arg(long)]
+    pub(crate) prefix: bool,
+}
+
+/// A bucket, and the text that follows it.
+#[derive(Debug, Clone)]
+pub(crate) struct BucketPath {
+    pub(crate) bucket: Bucket,
+    pub(crate) key: String,
+}
+
+impl PathArgs {
+    /// The prefix of all object keys that the path selects.
+    pub(crate) fn key_prefix(&self) -> String {
+        if self.prefix { self.typed.key.clone() } else { folder_prefix(&self.typed.key) }
+    }
+
+    /// Whether the path counts as a folder although it lacks the final slash, so that the user may have meant an object.
+    pub(crate) fn is_taken_for_folder(&self) -> bool {
+        self.key_prefix() != self.typed.key
+    }
+}
+
+impl WhichChanges {
+    /// The object key with `--exact`, and otherwise the prefix.
+    pub(crate) fn key_or_prefix(&self) -> String {
+        if self.exact { self.path.typed.key.clone() } else { self.path.key_prefix() }
+    }
+
+    /// See [`PathArgs::is_taken_for_folder`].
+    pub(crate) fn is_taken_for_folder(&self) -> bool {
+        !self.exact && self.path.is_taken_for_folder()
+    }
 }
 
 #[derive(Debug, Args)]
@@ -116,11 +158,12 @@ pub(super) fn window(text: &str) -> Result<Duration, String> {
     length.ok_or_else(|| format!("write a length from 1s to {}, such as 7d or 12h, or off", Length(MAX_WINDOW)))
 }
 
-pub(super) fn folder(text: &str) -> Result<(Bucket, String), String> {
+fn bucket_path(text: &str) -> Result<BucketPath, String> {
     match S3Url::parse(text.as_ref(), false).map_err(|failure| failure.to_string())? {
-        Some(S3Url { bucket: Some(bucket), key }) => Ok((bucket, key)),
-        None if !text.contains('/') => Ok((bucket_named(text)?, String::new())),
-        Some(_) | None => Err("write s3://BUCKET or s3://BUCKET/PREFIX".to_owned()),
+        Some(S3Url { bucket: Some(bucket), key }) => Ok(BucketPath { bucket, key }),
+        None if !text.contains('/') => Ok(BucketPath { bucket: bucket_named(text)?, key: String::new() }),
+        None => Err(format!("write s3://{}", for_people(text))),
+        Some(_) => Err("write s3://BUCKET or s3://BUCKET/FOLDER".to_owned()),
     }
 }
 
