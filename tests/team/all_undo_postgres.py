@@ -21,7 +21,7 @@ class UndoTest(ClusterCase):
         cluster.undo("photos", then)
         self.assertEqual(cluster.versions("photos"), before)
 
-        cluster.lode("bucket", "set", "photos", "--old-versions", "1")
+        cluster.lode("bucket", "set", "photos", "--old-versions", "1", "--yes")
         until("old versions have gone", lambda: len(cluster.versions("photos")) == 6, 120)
         self.assertEqual(cluster.windows()[0]["kept"]["versions"], len(before) - 6)
 

@@ -39,7 +39,7 @@ class Commands(unittest.TestCase):
         self.assertEqual(json.loads(self.lode("whoami", "--json", variables={"LODE_KEY_FILE": str(reader)}))["kind"], "root")
         bench = ["bench", "put", "--count=1", "--s3", f"{self.store.url}/guarded"]
         root = {"AWS_ACCESS_KEY_ID": ROOT[0], "AWS_SECRET_ACCESS_KEY": ROOT[1]}
-        self.assertIn("403", self.lode(*bench, "--key-file", reader, variables=root, status=1))
+        self.assertIn("403", self.lode(*bench, "--key-file", reader, variables=root, status=4))
 
     def test_a_servers_option_beats_its_variables(self):
         new = ("new-root", "new-root-secret")
@@ -82,3 +82,19 @@ class Commands(unittest.TestCase):
         self.assertIn("add --prefix", self.lode(*purge, "s3://paths/raw.jpg", "--yes", status=2))
         self.assertIn("2 kept versions with 4 B?", self.lode("catalog", "set-undo", "paths", "off", *purge[-2:], status=2))
         self.assertIn("purged versions: 2 ", self.lode(*purge, "s3://paths/raw", "--prefix", "--yes"))
+
+    def test_whatever_destroys_data_counts_it_and_asks(self):
+        self.bucket("versions", "--versioning", keys=["a", "b", "b", "c"] * 2)
+        self.s3.delete_object(Bucket="versions", Key="a")
+        limit = ["bucket", "set", "versions", "--old-versions"]
+        self.assertRegex(self.lode(*limit, "1", status=2), "deletes 3 old versions with 6 B.*Add --yes")
+        self.assertEqual(json.loads(self.lode("bucket", "show", "versions", "--json"))["old_versions"], "unlimited")
+        # This limit deletes nothing.
+        self.lode(*limit, "3")
+        self.lode(*limit, "1", "--yes")
+        self.assertEqual(json.loads(self.lode("bucket", "show", "versions", "--json"))["old_versions"], 1)
+
+        self.bucket("uploading")
+        self.s3.create_multipart_upload(Bucket="uploading", Key="a")
+        self.assertIn("aborts 1 unfinished upload.", self.lode("bucket", "delete", "uploading", status=2))
+        self.lode("bucket", "delete", "uploading", "--yes")

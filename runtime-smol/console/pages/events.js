@@ -51,7 +51,7 @@ async function heldEvents({ id, held }, signal, changed) {
   const retry = () => admin("POST", "retry-target-failures", { name: id }).then(() => toast("Retrying the refused events."));
   const drop = (/** @type {Record<string, string>} */ which) => {
     const action = () => admin("POST", "drop-target-failures", { name: id, ...which }).then(changed);
-    const title = which.key ? ["Drop the refused event of ", name(which.key), "?"] : "Drop all refused events?";
+    const title = which.key ? ["Drop the refused event of ", name(which.key), "?"] : `Drop all refused events, of ${counted(held, "event")} held back?`;
     const effect = "The target never gets a dropped event. Later events of the same object are still sent.";
     ask({ title, submit: "Drop", action, isDangerous: true }, h("p", {}, effect));
   };
@@ -109,7 +109,7 @@ function targetCard(target, held, mayAct, changed) {
       actions: [
         state,
         mayAct && !isMissing && button("Send a test event", test, { ...tool, about: `to ${id}` }),
-        mayRemove && button("Remove", () => askToRemove(id, changed), { icon: "trash", kind: "bare", key: id, about: id }),
+        mayRemove && button("Remove", () => askToRemove(target, changed), { icon: "trash", kind: "bare", key: id, about: id }),
       ],
     },
     facts([
@@ -124,11 +124,11 @@ function targetCard(target, held, mayAct, changed) {
   );
 }
 
-/** @param {string} id @param {() => Promise<void>} changed */
-function askToRemove(id, changed) {
+/** @param {Target} target @param {() => Promise<void>} changed */
+function askToRemove({ id, backlog }, changed) {
   const action = () => admin("DELETE", "remove-target", { name: id }).then(changed);
   ask(
     { title: ["Remove the target ", name(id), "?"], submit: "Remove", isDangerous: true, action },
-    h("p", {}, "Events that still wait for it are dropped. If a bucket has a rule for it, delete that rule first."),
+    h("p", {}, `This drops ${counted(backlog, "waiting event")}. If a bucket has a rule for the target, delete that rule first.`),
   );
 }

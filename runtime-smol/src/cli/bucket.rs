@@ -1,5 +1,6 @@
 //! `lode bucket`: creates, deletes, lists and shows buckets, and changes their settings.
 
+mod losses;
 mod show;
 mod versions;
 mod website;
@@ -89,7 +90,12 @@ pub(super) async fn run(args: &BucketArgs, output: Output) -> Result<(), Failure
     match &args.action {
         BucketAction::Create { bucket, undo, versioning } => create(bucket, *undo, *versioning, output).await,
         BucketAction::Show(args) => show::run(args, output).await,
-        BucketAction::Delete(args) => delete(args, output).await,
+        BucketAction::Delete { bucket, yes } => {
+            if !yes {
+                losses::confirm_deletion(&ApiServers::new(&bucket.cluster), &bucket.name).await?;
+            }
+            delete(bucket, output).await
+        }
         BucketAction::List { cluster, .. } => list(cluster, output).await,
         BucketAction::Set {
             name,
@@ -115,8 +121,8 @@ pub(super) async fn run(args: &BucketArgs, output: Output) -> Result<(), Failure
             if *deleted {
                 set_for_deleted_bucket(name, &settings, cluster, output).await
             } else {
-                if *old_versions == Some(Retention::Old(0)) && !yes {
-                    versions::confirm_deletion(name, cluster, output).await?;
+                if !yes && let Some(limit) = *old_versions {
+                    losses::confirm_limit(&ApiServers::new(cluster), name, limit, output).await?;
                 }
                 set(name, &settings, cluster, output).await
             }

@@ -337,7 +337,10 @@ fn a_stale_catalog_can_be_taken_as_it_is() {
     );
     assert_eq!(shown["given_up"].as_array().map(Vec::len), Some(2), "{shown}");
     assert!(!is_ready(cluster.apis[0].address), "nothing was changed");
-    let accepted = settle("accept", &cluster, &url);
+    let unconfirmed = settle("accept", &cluster, &url);
+    assert!(String::from_utf8_lossy(&unconfirmed.stderr).contains("Add --yes"), "{unconfirmed:?}");
+    assert!(!is_ready(cluster.apis[0].address), "nothing was changed");
+    let accepted = catalog(&[&["accept", "--yes", "--data"], &datas[..]].concat(), &url);
     assert_done(&accepted);
     for (told, advice) in [(&accepted.stderr, "`lode catalog recover` is safer"), (&accepted.stdout, "recover")] {
         let told = String::from_utf8_lossy(told);

@@ -363,7 +363,7 @@ fn accept_a_backup(then: impl FnOnce(&mut Store)) {
     copy_has(&store, "2 access keys");
     store.restart_stale(|root| replace_catalog(root, Some(&backup)));
     let mut accept = lode::command();
-    accept.args(["catalog", "accept", "--catalog", &catalog, "--data"]);
+    accept.args(["catalog", "accept", "--yes", "--catalog", &catalog, "--data"]);
     store.run(accept.args(store.dev.datas.iter().map(ToString::to_string)));
     then(&mut store);
     copy_has(&store, "1 access key and");

@@ -2,8 +2,6 @@
 //!
 //! The command first previews a recovery to show what is lost. It refuses if that could include objects under Object Lock.
 
-use std::time::Duration;
-
 use lode_core::object::{ObjectPath, Version};
 use lode_core::recovery::Choices;
 use lode_smol::http::client::ClientLimits;
@@ -16,13 +14,11 @@ use super::job::{self, Job};
 use super::open;
 use super::servers::Servers;
 use super::stale::record_new_id;
+use crate::cli::confirm::confirm;
 use crate::startup::args::AcceptArgs;
 use crate::startup::failure::Failure;
 use crate::startup::output::{Output, remark, to_json};
 use crate::startup::recovery_report::{Counted, Report, versions};
-
-/// How long the command waits on a terminal, so that the user can read what is lost and cancel.
-const TIME_TO_CANCEL: Duration = Duration::from_secs(10);
 
 #[derive(Serialize)]
 struct AcceptJson {
@@ -69,7 +65,8 @@ pub(super) async fn run(args: &AcceptArgs, output: Output) -> Result<(), Failure
             skips_damaged_log: true,
             output,
         };
-        let outcome = job.run(async |survey, reporter| {
+        let mut confirmation = Ok(());
+        let outcome = job.run(async |survey, reporter, remove_bar| {
             survey.preview(Choices::default()).await?;
             loss = if not_named.is_empty() {
                 Loss::from_report(reporter.take())
@@ -77,8 +74,11 @@ pub(super) async fn run(args: &AcceptArgs, output: Output) -> Result<(), Failure
                 Loss::Unknown(not_named.clone())
             };
             if !args.dry_run && loss.refusal_reason().is_none() {
-                warn_and_wait(&loss, output).await;
-                survey.accept(new_id()).await?;
+                remove_bar();
+                confirmation = confirm_loss(&loss, args);
+                if confirmation.is_ok() {
+                    survey.accept(new_id()).await?;
+                }
             }
             // The result is in `loss`, so the job's own report is not used.
             Ok(Report::default())
@@ -88,6 +88,7 @@ pub(super) async fn run(args: &AcceptArgs, output: Output) -> Result<(), Failure
             Err(Failure::ServersMissed(missed)) => loss = Loss::Unknown([missed, not_named].concat()),
             Err(failure) => return Err(failure),
         }
+        confirmation?;
     } else if !args.dry_run {
         recovery::accept(catalog, &memory.commits).await?;
     }
@@ -115,13 +116,10 @@ pub(super) async fn run(args: &AcceptArgs, output: Output) -> Result<(), Failure
     output.done(&message, &loss.as_json(args))
 }
 
-async fn warn_and_wait(loss: &Loss, output: Output) {
-    let Some(text) = loss.describe() else { return };
+fn confirm_loss(loss: &Loss, args: &AcceptArgs) -> Result<(), Failure> {
+    let Some(text) = loss.describe() else { return Ok(()) };
     remark(&format!("warning: {text}. `lode catalog recover` is safer, because it loses nothing"));
-    if output.shows_progress() {
-        remark(&format!("Nothing is changed yet: press Ctrl-C within {} seconds to stop", TIME_TO_CANCEL.as_secs()));
-        async_io::Timer::after(TIME_TO_CANCEL).await;
-    }
+    if args.yes { Ok(()) } else { confirm("Give these up?") }
 }
 
 /// What is lost when a stale catalog is accepted as it is.

@@ -81,7 +81,7 @@ impl Job<'_> {
     /// # Errors
     /// If a data server or the catalog fails, or if the operator must choose.
     pub(in crate::cli) async fn repair(&self, options: RepairOptions) -> Result<Outcome, Failure> {
-        self.run(async |survey, reporter| {
+        self.run(async |survey, reporter, _| {
             let mut choices = Choices::default();
             choices.least_retention = options.least_retention;
             choices.keeps_earlier_buckets = keeps_earlier_buckets(&survey, options.earlier_buckets)?;
@@ -95,13 +95,14 @@ impl Job<'_> {
         .await
     }
 
-    /// Reads everything, and lets `finish` decide what becomes of the catalog.
+    /// Reads everything, and lets `finish` decide what becomes of the catalog. Its last argument removes the progress bar, which
+    /// would overwrite a question.
     ///
     /// # Errors
     /// Those of `finish`, and the same as for [`repair`](Self::repair).
     pub(in crate::cli) async fn run(
         &self,
-        finish: impl AsyncFnOnce(Survey<'_>, &Reporter<'_>) -> Result<Report, Failure>,
+        finish: impl AsyncFnOnce(Survey<'_>, &Reporter<'_>, &dyn Fn()) -> Result<Report, Failure>,
     ) -> Result<Outcome, Failure> {
         let output = self.output;
         let current_pass = Mutex::new(None::<PassProgress>);
@@ -136,7 +137,8 @@ impl Job<'_> {
             reader.check_undecryptable(&survey.undecryptable().await?)?;
         }
         let blobs = survey.blobs();
-        let report = finish(survey, &reporter).await?;
+        let remove_bar = || *current_pass.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        let report = finish(survey, &reporter, &remove_bar).await?;
         Ok(Outcome { copies, blobs, settings, report })
     }
 

@@ -104,7 +104,7 @@ fn parse_version(listed: Element<'_>) -> Result<Version, Failure> {
 }
 
 /// Fetches a document, and calls `take` with its root element.
-async fn get_xml<T>(
+pub(in crate::cli) async fn get_xml<T>(
     servers: &ApiServers,
     target: &str,
     take: impl FnOnce(Element<'_>) -> Result<T, Failure>,

@@ -46,8 +46,16 @@ pub(crate) enum BucketAction {
     Show(OneBucketArgs),
     /// Delete an empty bucket
     ///
-    /// The bucket must have no objects, old versions or delete markers. This needs an access key.
-    Delete(OneBucketArgs),
+    /// The bucket must have no objects, old versions or delete markers. If it has unfinished uploads, the command counts them and
+    /// asks. This needs an access key.
+    Delete {
+        #[command(flatten)]
+        bucket: OneBucketArgs,
+
+        /// Do not ask before unfinished uploads are aborted
+        #[arg(short, long)]
+        yes: bool,
+    },
     /// List buckets with their usage, quota and settings
     ///
     /// With --json, the list also has Lode's two internal buckets. `lode.uploads` holds the parts of multipart uploads, which also
@@ -74,7 +82,7 @@ pub(crate) enum BucketAction {
         /// Number of old versions to keep besides the current one, or unlimited
         ///
         /// In an unversioned bucket, a value other than 0 turns on versioning.
-        /// If you lower the number, excess versions are deleted in the background. At a terminal, 0 asks first.
+        /// If you lower the number, the command counts the excess versions and asks. They are deleted in the background.
         #[arg(long, value_name = "N", allow_negative_numbers = true, group = "setting")]
         old_versions: Option<Retention>,
 
@@ -183,7 +191,7 @@ impl BucketArgs {
     pub(crate) const fn output(&self) -> OutputArgs {
         match self.action {
             BucketAction::Create { bucket: OneBucketArgs { output, .. }, .. }
-            | BucketAction::Delete(OneBucketArgs { output, .. })
+            | BucketAction::Delete { bucket: OneBucketArgs { output, .. }, .. }
             | BucketAction::Show(OneBucketArgs { output, .. })
             | BucketAction::List { output, .. }
             | BucketAction::Set { output, .. } => output,

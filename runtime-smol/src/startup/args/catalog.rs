@@ -51,7 +51,7 @@ pub(crate) enum CatalogAction {
     ///
     /// Writes are possible again within seconds. Later, data that the catalog does not know is deleted from the data
     /// servers. Objects that were overwritten or deleted since the backup have no copies left: they are listed, but
-    /// cannot be read. The command says how many these are. `lode catalog recover` is safer: it loses nothing.
+    /// cannot be read. The command counts these, and asks. `lode catalog recover` is safer: it loses nothing.
     ///
     /// Nothing is changed if locked versions or their locks would be lost, or if a data server cannot be read.
     Accept(AcceptArgs),
@@ -261,6 +261,10 @@ pub(crate) struct AcceptArgs {
     /// Only show what would be lost. Even a dry run marks a stale catalog, which stops writes
     #[arg(long)]
     pub(crate) dry_run: bool,
+
+    /// Do not ask for confirmation
+    #[arg(long, short)]
+    pub(crate) yes: bool,
 
     #[command(flatten)]
     pub(crate) cluster_key: KeyFileArgs,
