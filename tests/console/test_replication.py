@@ -34,6 +34,26 @@ class Replication(Browsing):
         self.assertFalse(self.server.admin("GET", "replicas", bucket=bucket)["replicas"][0]["deletes"])
         self.check("replication")
 
+        self.button("Replicate a bucket").click()
+        self.dialog.get_by_label("Bucket", exact=True).select_option(bucket)
+        self.fill({"Target URL": url, "Target's access key": ROOT[0], "Target's secret key": ROOT[1]})
+        self.button("Replicate", self.dialog).click()
+        self.sees("keeps the options that you did not change", self.dialog)
+        self.confirm("Done")
+        (rule,) = self.server.admin("GET", "replicas", bucket=bucket)["replicas"]
+        self.assertEqual((rule["prefix"], rule["deletes"]), ("in/", False))
+
+        self.button(f"Edit {bucket} to {url}").click()
+        self.dialog.get_by_text("More options").click()
+        self.fill({"Only this prefix": ""})
+        self.check("replication-edit")
+        self.button("Save", self.dialog).click()
+        self.sees('1 object outside "in/", such as "out/b"', self.dialog)
+        self.button("Widen", self.dialog).click()
+        self.confirm("Done")
+        until("the other object is copied", lambda: "out/b" in far.names("far"))
+        self.assertFalse(self.server.admin("GET", "replicas", bucket=bucket)["replicas"][0]["deletes"])
+
         far.s3.delete_object(Bucket="far", Key="in/a")
         self.button(f"Resync {bucket} to {url}").click()
         until("the object is copied again", lambda: "in/a" in far.names("far"))
@@ -43,7 +63,7 @@ class Replication(Browsing):
 
     @unittest.skipUnless(os.environ.get("LODE_TEST_ALL"), "it runs with --all")
     def test_a_second_site_falls_behind_and_catches_up(self) -> None:
-        far, bucket = self.own(Server("server", "disk")), self.new_bucket()
+        far, bucket = self.own(Server("server", "disk", "--buckets", "far")), self.new_bucket()
         far.ready()
         url = f"http://127.0.0.1:{far.s3_port}/far"
         self.log_in("#/replication")

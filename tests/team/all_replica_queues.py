@@ -30,7 +30,7 @@ class Variations:
         self.put("small")
         until("the small one is there", lambda: self.status("small") == "COMPLETED")
         self.assertEqual(self.status("large"), "PENDING")
-        self.assertTrue(self.add()["replaced"])
+        self.assertTrue(self.add(rate=None)["replaced"])
         self.await_equality()
         self.assertEqual(current(self.far, self.bucket), current(self.here, self.bucket))
 

@@ -1,5 +1,6 @@
 """What replication sends to a target, and what it may delete there."""
 
+import json
 import os
 import shutil
 import subprocess
@@ -12,7 +13,7 @@ import postgres
 import test_replica_targets as targets
 from ceph import shared_ceph
 from garage import shared_garage
-from harness import LIMIT, LODE, Store, code_of, until
+from harness import LIMIT, LODE, ROOT, Store, code_of, until
 from importing import Importer, put_parts
 from mc import Minio
 from mock_s3 import ENCRYPTION, LEGAL_HOLD, STORAGE_CLASS, MockStore
@@ -216,7 +217,7 @@ class Features(TargetCase):
         for _ in range(2):
             self.assertNotIn("--target-prefix", self.add("--target-prefix", "home"))
         self.far.put(self.bucket, "shared/theirs")
-        self.assertRegex(self.add("--target-prefix", "shared"), "(?s)had another --target-prefix.*already has objects")
+        self.assertRegex(self.add("--target-prefix", "shared", "--yes"), "(?s)had another --target-prefix.*already has objects")
         importer = Importer(self, self.new_store(), f"{self.far.url}/{self.bucket}")
         self.assertIn("no objects in hmoe/", importer.text("--yes", "--source-prefix", "hmoe", status=1))
 
@@ -260,6 +261,65 @@ class Features(TargetCase):
                 copier(store.url).put_object(Bucket=bucket, Key="key", origin="replica,0123456789abcdef,0,99999999999000,,")
             store.s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [rule]})
             until("all versions have expired", lambda bucket=bucket: not listed(store, bucket))
+
+
+class Changes(TargetCase):
+    def options(self) -> dict:
+        shown = report(self.here, self.bucket)
+        return shown["options"] | {name: shown[name] for name in ["prefix", "target_prefix", "storage_class", "rate", "deletes", "removes_versions"]}
+
+    def test_each_option_stays_until_its_opposite_is_given(self) -> None:
+        self.begin(Amazon, has_versions=True)
+        self.assertIn("--target-key-file", self.replicate("add", self.far.url, status=2))
+        self.add()
+        defaults = self.options()
+        opposites = {
+            "--prefix=in/": "--no-prefix",
+            "--target-prefix=home": "--no-target-prefix",
+            "--storage-class=STANDARD_IA": "--no-storage-class",
+            "--target-region=us-east-1": "--no-target-region",
+            "--rate=9MiB": "--no-rate",
+            "--queue-limit=7": "--default-queue-limit",
+            "--allow-unencrypted": "--no-allow-unencrypted",
+            "--allow-unlocked": "--no-allow-unlocked",
+            "--no-deletes": "--deletes",
+            "--remove-versions": "--no-remove-versions",
+        }
+        for option, opposite in opposites.items():
+            with self.subTest(option):
+                self.add(option, "--yes")
+                changed = self.options()
+                self.assertNotEqual(changed, defaults)
+                self.add()
+                self.assertEqual(self.options(), changed)
+                self.add(opposite, "--yes")
+                self.assertEqual(self.options(), defaults)
+
+    def test_only_widening_asks(self) -> None:
+        self.begin(Amazon, has_versions=True)
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(self.put, ["a", "z", *(f"in/{number}" for number in range(1100))]))
+        self.add("--prefix=in/x", "--target-prefix=home", "--remove-versions")
+        self.assertIn("1100 objects", self.add("--prefix=in/", status=2))
+        self.add("--prefix=in/", "--yes")
+        self.assertIn("2 objects", self.add("--no-prefix", "--json", status=2))
+        self.add("--prefix=in/x", "--no-deletes")
+        self.assertFalse(self.options()["removes_versions"])
+        for option in ["--prefix=out/", "--no-target-prefix", "--deletes", "--remove-versions"]:
+            self.assertIn("--yes", self.add(option, status=2))
+
+    def test_a_file_replaces_all_options_without_asking(self) -> None:
+        self.begin(Amazon)
+        self.add("--prefix=in/", "--no-deletes")
+        key = getattr(self.far, "key", ROOT)
+        rule = {"bucket": self.bucket, "url": self.far.url, "access_key": key[0], "secret_key": key[1]}
+        self.here.lode("apply", "-", stdin=json.dumps({"replication": [rule]}))
+        self.assertEqual((self.options()["prefix"], self.options()["deletes"]), ("", True))
+
+
+class ChangesOnPostgres(OnPostgres, TargetCase):
+    options = Changes.options
+    test_only_widening_asks = Changes.test_only_widening_asks
 
 
 class Refusals(TargetCase):
@@ -346,6 +406,7 @@ class Snapshots(TargetCase):
     def take_snapshot(self, *options: str, has_versions: bool = False) -> None:
         self.here = self.new_store()
         self.begin(Amazon, has_versions)
+        create(self.far, self.bucket, has_versions)
         # With these, a few deletions are less than a tenth of the bucket.
         for number in range(50):
             self.put(str(number), b"old")
@@ -444,10 +505,10 @@ class Downgrades(TargetCase):
 
     def test_a_downgrade_loses_no_option_and_no_refusal(self) -> None:
         self.begin(Amazon, has_versions=True)
-        for option in ("--target-prefix=home", "--storage-class=STANDARD_IA"):
-            self.add(option)
+        for options in (["--target-prefix=home"], ["--no-target-prefix", "--yes", "--storage-class=STANDARD_IA"]):
+            self.add(*options)
             self.assertIn("a target prefix or a storage class", self.downgrade())
-        self.add()
+        self.add("--no-storage-class")
         self.far.intercept = refuse_bad_bodies
         self.put("key", b"bad")
         self.replicate("list", "--wait", status=1)

@@ -14,6 +14,20 @@ class Events(unittest.TestCase):
         cls.store = Store("disk", "--buckets", "data", variables=variables)
         cls.addClassCleanup(cls.store.kill)
 
+    def test_a_repeated_add_keeps_the_token_but_not_for_another_server(self) -> None:
+        def authorization(hook: Webhook, *options: object) -> str | None:
+            self.store.lode("target", "add", "moved", hook.url, *options, stdin="s3cret")
+            self.store.lode("target", "test", "moved")
+            return hook.requests[-1][1].get("Authorization")
+
+        first, second = Webhook(), Webhook()
+        self.addCleanup(self.store.admin, "DELETE", "remove-target", name="moved")
+        self.assertEqual(authorization(first, "--token-file", "-"), "Bearer s3cret")
+        self.assertEqual(authorization(first, "--queue-limit", 7), "Bearer s3cret")
+        self.assertIsNone(authorization(second))
+        self.assertEqual(authorization(second, "--token-file", "-"), "Bearer s3cret")
+        self.assertIsNone(authorization(second, "--no-token"))
+
     def test_committed_changes_arrive_in_order_while_another_target_fails(self) -> None:
         store, s3, hook, late = self.store, self.store.s3, self.hook, Webhook()
         late.status = 307

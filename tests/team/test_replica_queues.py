@@ -118,7 +118,8 @@ class OnPostgres(Queues, PostgresQueueCase):
 class Upkeep(Sites):
     def replicate(self, here: Store) -> Store:
         far = self.new_store()
-        create(here, "photos", has_versions=False)
+        for store in (here, far):
+            create(store, "photos", has_versions=False)
         for number in range(20):
             here.s3.put_object(Bucket="photos", Key=f"{number:02}", Body=b"x")
         name, secret = far.user("copier", "readwrite")

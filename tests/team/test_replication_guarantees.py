@@ -5,6 +5,7 @@ import itertools
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import time
@@ -227,7 +228,7 @@ class ToAStoreWithUsers(ToAnyStore):
         self.assertEqual(current(self.far, self.bucket), [])
 
         # Not even with the far key itself.
-        self.add("--remove-versions", key=key)
+        self.add("--remove-versions", "--yes", key=key)
         self.assertIn("AccessDenied", self.replicate("resync", "--allow-removals", "--wait", status=1))
         suspend = {"Bucket": self.bucket, "VersioningConfiguration": {"Status": "Suspended"}}
         self.assertEqual(code_of(client(self.far.url, key).put_bucket_versioning, **suspend), "AccessDenied")
@@ -255,7 +256,7 @@ class ToAStoreWithUsers(ToAnyStore):
         self.assertEqual(identities(self.here, "photos"), before)
         self.write(2)
         self.assert_copied()
-        self.add("--remove-versions", "--wait")
+        self.add("--remove-versions", "--yes", "--wait")
         self.delete("packed", VersionId=[one[1] for one in before if one[0] == "packed"][1])
         self.assert_copied()
 
@@ -421,6 +422,36 @@ class Operating(Pair):
         self.put("in/late")
         self.assert_copied()
         self.assertEqual([one["key"] for one in current(self.far, "second")], ["in/a"])
+
+    def test_a_repeated_add_keeps_the_options_and_asks_before_widening(self) -> None:
+        def far_keys() -> list[str]:
+            self.replicate("list", "--wait")
+            return [one["key"] for one in current(self.far, self.bucket)]
+
+        self.begin("--prefix", "public/", "--no-deletes", versions=(False, False))
+        for key in ["public/gone", "public/kept", "private"]:
+            self.put(key)
+        self.assertEqual(far_keys(), ["public/gone", "public/kept"])
+        self.delete("public/gone")
+        self.add(key=self.far.user("rotated", "readwrite"))
+        self.assertEqual(far_keys(), ["public/gone", "public/kept"])
+
+        self.assertIn('1 object outside "public/", such as "private"', self.replicate("add", self.far.url, "--no-prefix", status=2))
+        self.assertIn("may lose 1 copy whose original is gone", self.replicate("add", self.far.url, "--deletes", status=2))
+        self.assertEqual(far_keys(), ["public/gone", "public/kept"])
+        self.replicate("add", self.far.url, "--no-prefix", "--yes")
+        self.assertEqual(far_keys(), ["private", "public/gone", "public/kept"])
+        self.assertNotIn("Status", self.far.s3.get_bucket_versioning(Bucket=self.bucket), "an existing bucket is not changed")
+
+    def test_a_new_target_bucket_keeps_what_is_deleted(self) -> None:
+        create(self.here, self.bucket, has_versions=False)
+        self.put("a", b"only")
+        shown = self.add("--wait")
+        self.delete("a")
+        self.assertEqual((self.far_bodies(), current(self.far, self.bucket)), ([b"only"], []))
+        words = shlex.split(re.search("`(aws .*)`", shown)[1])
+        self.assertEqual((words[2], words[-3]), (self.far.url, self.bucket))
+        self.far.s3.put_bucket_lifecycle_configuration(Bucket=self.bucket, LifecycleConfiguration=json.loads(words[-1]))
 
     def test_what_the_target_cannot_take_is_named_and_stops_nothing_else(self) -> None:
         self.begin()

@@ -6,7 +6,7 @@ import { counted, duration, size } from "../lib/format.js";
 import { ask } from "../lib/forms.js";
 import { isOperator, repeat } from "../lib/http.js";
 import { badge, button, card, empty, facts, heading, messageOf, notice, withCode } from "../lib/widgets.js";
-import { addReplica } from "../targets/replica.js";
+import { addReplica, editReplica } from "../targets/replica.js";
 
 /**
  * @typedef {object} Replica
@@ -21,6 +21,7 @@ import { addReplica } from "../targets/replica.js";
  * @property {boolean} deletes
  * @property {boolean} removes_versions
  * @property {number | null} rate In bytes a second.
+ * @property {import("../targets/replica.js").FurtherOptions | null} [options] Only for those who may edit the rule.
  * @property {keyof typeof STATES} state
  * @property {number} backlog
  * @property {number} lag_seconds
@@ -62,7 +63,7 @@ export async function open({ session, signal, show }) {
 
 /** @param {Replica} replica @param {boolean} mayAct @param {() => Promise<void>} changed */
 function replicaCard(replica, mayAct, changed) {
-  const { id, bucket, url, prefix, rate, state, scan, failed, error, held_removals } = replica;
+  const { id, bucket, url, prefix, rate, state, scan, failed, error, held_removals, options } = replica;
   const tool = { kind: "small", key: id, about: `${bucket} to ${url}` };
   /** @param {string} call @param {Record<string, string>} [more] */
   const act = (call, more) => admin("POST", call, { bucket, target: id, ...more }).then(changed);
@@ -75,6 +76,14 @@ function replicaCard(replica, mayAct, changed) {
       h("ul", {}, ...keys.map((key) => h("li", {}, objectName(key)))),
       count > keys.length && h("p", {}, withCode(`There are ${count - keys.length} more. \`lode replicate verify\` lists all.`)),
     );
+  };
+  const edit = async () => {
+    // A redraw keeps this button and its `replica`, so the rule may have changed since.
+    /** @type {{ replicas: Replica[] }} */
+    const { replicas } = await admin("GET", "replicas", { bucket });
+    const rule = replicas.find((other) => other.id === id);
+    if (!rule?.options) throw new Error("This rule has been removed.");
+    editReplica(bucket, url, { ...rule, options: rule.options }, changed);
   };
   const retry = () => act("retry-replica-failures");
   const drop = () =>
@@ -103,6 +112,7 @@ function replicaCard(replica, mayAct, changed) {
       about: ["to ", name(url)],
       actions: [
         STATES[state](),
+        options && button("Edit", edit, tool),
         mayAct && state !== "stopped" && button("Resync", () => act("resync-replica"), tool),
         mayAct && button("Stop replicating", remove, { ...tool, icon: "trash", kind: "bare" }),
       ],

@@ -8,6 +8,7 @@ mod check;
 pub(super) mod groups;
 pub(super) mod history;
 pub(super) mod keys;
+mod option_change;
 mod pages;
 pub(super) mod policies;
 pub(super) mod replicas;

@@ -74,6 +74,23 @@ impl Replica {
             settings: settings.clone(),
         })
     }
+
+    /// This rule's settings, with the fields of `changes` in place of its own.
+    pub(crate) fn settings_with(&self, changes: &Value) -> Value {
+        let mut settings = self.settings.clone();
+        // A session token is valid only with its own access key.
+        if changes.get("access_key").is_some() {
+            settings["token"] = Value::Null;
+        }
+        // Whoever turns deletions off means those of versions too.
+        if changes["deletes"] == false {
+            settings["removes_versions"] = false.into();
+        }
+        for (name, value) in changes.as_object().into_iter().flatten() {
+            settings[name] = value.clone();
+        }
+        settings
+    }
 }
 
 impl TargetOptions {

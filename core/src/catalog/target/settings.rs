@@ -42,11 +42,35 @@ impl Target {
         let url = TargetUrl::parse(&fields.url).ok_or(INVALID_URL)?;
         let endpoint = if url.is_http() { fields.webhook(&url)? } else { Endpoint::Amqp(fields.amqp_exchange(&url)?) };
         let queue_limit = fields.checked_queue_limit()?;
-        let kind = if url.is_http() { WEBHOOK } else { AMQP };
-        let id = TargetId::read(&format!("{name}:{kind}"))
-            .ok_or("its name must have 1 to 64 letters, digits, dots, dashes and underscores")?;
-        let address = format!("{}://{}", url.scheme, url.host_and_port);
-        Ok(Self { id, endpoint, address, queue_limit, settings: settings.clone() })
+        Ok(Self { id: url.target_id(name)?, endpoint, address: url.address(), queue_limit, settings: settings.clone() })
+    }
+
+    /// The ID that [`new`](Self::new) would give the target. Only the `url` of the settings is read.
+    pub(crate) fn id_for(name: &str, settings: &Value) -> Result<TargetId, &'static str> {
+        let fields: Settings = json::read(settings).unwrap_or_default();
+        TargetUrl::parse(&fields.url).ok_or(INVALID_URL)?.target_id(name)
+    }
+
+    /// This target's settings, with the fields of `changes` in place of its own.
+    pub(crate) fn settings_with(&self, changes: &Value) -> Value {
+        let mut settings = self.settings.clone();
+        if self.loses_token_with(changes) {
+            settings["auth_token"] = Value::Null;
+        }
+        for (name, value) in changes.as_object().into_iter().flatten() {
+            settings[name] = value.clone();
+        }
+        settings
+    }
+
+    /// Whether the stored token is dropped although `changes` do not name it. Another server must not learn it, and it would
+    /// override the credentials in a new URL.
+    pub(crate) fn loses_token_with(&self, changes: &Value) -> bool {
+        let old: Settings = json::read(&self.settings).unwrap_or_default();
+        let new: Settings = json::read(changes).unwrap_or_default();
+        let fits = |url: TargetUrl<'_>| url.address() == self.address && url.credentials.is_empty();
+        let is_valid_there = new.url == old.url || TargetUrl::parse(&new.url).is_some_and(fits);
+        !old.auth_token.is_empty() && changes.get("auth_token").is_none() && !is_valid_there
     }
 }
 
@@ -161,6 +185,16 @@ impl<'a> TargetUrl<'a> {
 
     fn is_http(&self) -> bool {
         self.scheme.starts_with("http")
+    }
+
+    fn address(&self) -> String {
+        format!("{}://{}", self.scheme, self.host_and_port)
+    }
+
+    fn target_id(&self, name: &str) -> Result<TargetId, &'static str> {
+        let kind = if self.is_http() { WEBHOOK } else { AMQP };
+        TargetId::read(&format!("{name}:{kind}"))
+            .ok_or("its name must have 1 to 64 letters, digits, dots, dashes and underscores")
     }
 }
 

@@ -3,6 +3,7 @@
 
 mod failures;
 mod probe;
+mod widening;
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -19,7 +20,8 @@ use self::probe::Probed;
 use super::targets::MAX_TARGETS;
 use super::{Admin, Failure, TextField, parse_text, read_fields};
 use crate::base::json::to_value;
-use crate::catalog::admin_record::{AdminRecord, RecordName};
+use crate::catalog::BucketRecord;
+use crate::catalog::admin_record::{AdminRecord, RecordName, ReplicationRecord};
 use crate::catalog::outbox::{Change, Lane, ReplicaReport};
 use crate::catalog::query::outbox;
 use crate::catalog::records::CourierStep;
@@ -60,6 +62,30 @@ struct FailureSummary {
     error: Option<String>,
 }
 
+/// The options that a report lacks, and that a client needs in order to edit the rule.
+#[derive(Serialize)]
+struct FurtherOptions {
+    region: Option<String>,
+    addressing: Option<String>,
+    has_ca: bool,
+    queue_limit: u64,
+    allows_unencrypted: bool,
+    allows_unlocked: bool,
+}
+
+impl FurtherOptions {
+    fn of(rule: &Replica) -> Self {
+        Self {
+            region: rule.text("region"),
+            addressing: rule.text("addressing"),
+            has_ca: rule.text("ca").is_some(),
+            queue_limit: rule.queue_limit,
+            allows_unencrypted: rule.target.allows_unencrypted,
+            allows_unlocked: rule.target.allows_unlocked,
+        }
+    }
+}
+
 /// The only field of `add-replica` that is read here. [`Replica::new`] reads the others.
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -78,6 +104,8 @@ pub(super) struct AddReplicaResponse {
     replaced: bool,
     is_lode: bool,
     pub(super) warnings: Vec<&'static str>,
+    /// How to let old versions expire, if this call has created a target bucket that keeps them.
+    pub(super) advice: Option<String>,
 }
 
 #[derive(Serialize)]
@@ -128,15 +156,37 @@ impl Admin<'_> {
                 let failures: Vec<_> =
                     failed.map(|change| FailureSummary { key: change.key, error: change.error }).collect();
                 shown["failures"] = to_value(&failures);
+                shown["options"] = to_value(&report.rule.as_deref().map(FurtherOptions::of));
             }
             replicas.push(shown);
         }
         Ok(to_value(&ReplicaList { replicas }))
     }
 
-    /// Tests the target, and adds a rule for it. An existing rule gets the new access key and options, and keeps its backlog.
+    /// Tests the target, and adds a rule for it. An existing rule keeps its backlog, and each setting that the body leaves out.
+    /// Null resets a setting. A change that [widens](widening) the rule needs the parameter `widen=true`.
     pub(super) async fn add_replica(&self) -> Result<Value, Failure> {
-        Ok(to_value(&self.add_rule(&self.bucket()?, self.json()?).await?))
+        let bucket = self.bucket()?;
+        let changes = self.json()?;
+        let record = self.service.bucket_record(&bucket).await?;
+        let url = target_url(&changes, &bucket)?;
+        let id = TargetId::for_replica(&bucket, &url);
+        self.service.rely_on_catalog().await?;
+        let report = self.replicas().await?.into_iter().find(|report| report.id == id);
+        let old = report.as_ref().and_then(|report| report.rule.as_deref());
+        let mut settings = match old {
+            Some(old) => old.settings_with(&changes),
+            None => changes,
+        };
+        let new = read_rule(&mut settings, &record, &url)?;
+        if new.text("access_key").is_none() {
+            let message = "This rule has no access key for the target yet. Use --target-key-file or --target-profile.";
+            return Err(Failure::named("TargetKeyMissing", 400, message));
+        }
+        if report.is_some() && self.optional("widen")? != Some(true) {
+            Box::pin(self.refuse_widening(&id, old, &new)).await?;
+        }
+        Ok(to_value(&self.add_rule(&bucket, settings, old).await?))
     }
 
     /// Whether the store has this rule already, with exactly these settings.
@@ -154,21 +204,22 @@ impl Admin<'_> {
         Ok(Replica::new(&settings).is_ok_and(|new| new == **old))
     }
 
-    pub(super) async fn add_rule(&self, bucket: &Bucket, mut settings: Value) -> Result<AddReplicaResponse, Failure> {
+    /// Tests the target, and stores a rule with exactly these settings. If they were derived from a stored rule, that is
+    /// `based_on`, and the call fails if somebody else changes it meanwhile.
+    pub(super) async fn add_rule(
+        &self,
+        bucket: &Bucket,
+        mut settings: Value,
+        based_on: Option<&Replica>,
+    ) -> Result<AddReplicaResponse, Failure> {
         let service = self.service;
         let bucket = bucket.clone();
         let record = service.bucket_record(&bucket).await?;
         let catalog = service.current_catalog().await?;
-        let fields: AddReplicaRequest = read_fields(&settings)?;
-        let given_url = parse_text::<String>("url", &fields.url)?.unwrap_or_default();
-        let url = normalize_url(&given_url, &bucket).map_err(invalid)?;
+        let url = target_url(&settings, &bucket)?;
         let id = TargetId::for_replica(&bucket, &url);
         let others = self.replicas().await?;
-        // The server overwrites the fields that it determines itself, whatever the client has sent for them.
-        settings["bucket"] = bucket.as_str().into();
-        settings["site"] = site_of(&record).to_string().into();
-        settings["url"] = url.as_str().into();
-        let rule = Replica::new(&settings).map_err(invalid)?;
+        let rule = read_rule(&mut settings, &record, &url)?;
         if others.iter().filter(|other| other.id != id).count() >= MAX_TARGETS {
             return Err(invalid(format!(
                 "a store can have at most {MAX_TARGETS} replication rules, so remove one first"
@@ -177,7 +228,7 @@ impl Admin<'_> {
         let (store, name) = service.target_store(&rule).map_err(invalid)?;
         let probed = service.host.within(PROBE_TIMEOUT, Box::pin(self.probe(&store, &name, &rule, &record))).await;
         let late = || failed(&rule, "does not answer", "check its address, and any firewalls in between");
-        let Probed { target, is_created, has_objects, mut warnings } = probed.ok_or_else(late)??;
+        let Probed { target, is_created, has_objects, mut warnings, advice } = probed.ok_or_else(late)??;
         let old = others.iter().find(|other| other.id == id);
         let old_rule = old.filter(|old| !old.is_stopped).and_then(|old| old.rule.as_ref());
         let old_with_same_prefix = old_rule.filter(|old| old.target.prefix == rule.target.prefix);
@@ -215,10 +266,7 @@ impl Admin<'_> {
         service
             .change_admin_record(&RecordName::Progress(id.clone()), |old| Ok::<_, Failure>(old.or(Some(&new)).cloned()))
             .await?;
-        let stored = AdminRecord::from(rule);
-        service
-            .change_admin_record(&RecordName::Target(id.clone()), |_| Ok::<_, Failure>(Some(stored.clone())))
-            .await?;
+        self.store_rule(&id, rule, based_on).await?;
         // This makes the catalog queue the bucket's changes for the replica. The next line asks for a scan of the bucket, and the
         // one after it clears the rule's last error.
         service.align_feeds(&bucket).await?;
@@ -237,7 +285,22 @@ impl Admin<'_> {
             replaced: old.is_some(),
             is_lode: target.site.is_some(),
             warnings,
+            advice,
         })
+    }
+
+    async fn store_rule(&self, id: &TargetId, rule: Arc<Replica>, based_on: Option<&Replica>) -> Result<(), Failure> {
+        let replace = |stored: Option<&AdminRecord>| {
+            // The test of the target takes a while. Writing back the options from before it could undo a narrowing.
+            if let Some(AdminRecord::Replication(ReplicationRecord::Rule(stored))) = stored
+                && based_on.is_some_and(|base| **stored != *base && *stored != rule)
+            {
+                let message = "Somebody else has just changed this rule. Check it, and try again.";
+                return Err(Failure::named("RuleChanged", 409, message));
+            }
+            Ok(Some(AdminRecord::from(Arc::clone(&rule))))
+        };
+        self.service.change_admin_record(&RecordName::Target(id.clone()), replace).await.map(drop)
     }
 
     /// Removes a rule and its backlog. The target keeps the objects that it already has.
@@ -356,6 +419,21 @@ impl Admin<'_> {
             Some(_) | None => Err(Failure::invalid(message)),
         }
     }
+}
+
+/// The normalized URL in the settings of a rule for this bucket.
+fn target_url(settings: &Value, bucket: &Bucket) -> Result<String, Failure> {
+    let fields: AddReplicaRequest = read_fields(settings)?;
+    let given = parse_text::<String>("url", &fields.url)?.unwrap_or_default();
+    normalize_url(&given, bucket).map_err(invalid)
+}
+
+/// Overwrites the settings that the server determines itself, whatever the client has sent for them, and checks the others.
+fn read_rule(settings: &mut Value, source: &BucketRecord, url: &str) -> Result<Replica, Failure> {
+    settings["bucket"] = source.bucket.as_str().into();
+    settings["site"] = site_of(source).to_string().into();
+    settings["url"] = url.into();
+    Replica::new(settings).map_err(invalid)
 }
 
 /// Normalizes a target's URL. If it names no bucket, the name of our own bucket is appended.

@@ -4,13 +4,14 @@
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
+use core::fmt::Display;
 
 use serde::Serialize;
 use serde_json::Value;
 
 use super::{Admin, Failure, time};
 use crate::base::json::to_value;
-use crate::catalog::admin_record::{AdminRecord, RecordName};
+use crate::catalog::admin_record::{AdminRecord, EventTargetRecord, RecordName};
 use crate::catalog::outbox::{Queue, TargetReport};
 use crate::catalog::query::outbox;
 use crate::catalog::records::CourierStep;
@@ -19,6 +20,9 @@ use crate::s3_service::targets::{SEND_TIMEOUT, no_answer};
 
 /// The number of targets is limited, because each has a sending task on every server, and its own series in the metrics.
 pub(super) const MAX_TARGETS: usize = 100;
+
+const TOKEN_DROPPED: &str = "The target's token was dropped, because the new URL has another server or its own password. To \
+    send a token there, use --token-file.";
 
 #[derive(Serialize)]
 struct TargetList {
@@ -29,6 +33,8 @@ struct TargetList {
 struct AddTargetResponse {
     id: String,
     arn: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<&'static str>,
 }
 
 /// The message that tests a target. It has the fields of an ordinary event, and also those of Amazon's test event.
@@ -50,21 +56,25 @@ impl Admin<'_> {
         Ok(to_value(&TargetList { targets: reports.iter().map(TargetReport::to_json).collect() }))
     }
 
-    /// Adds a target. An existing target gets the new address, and keeps its undelivered events.
+    /// Adds a target. An existing target keeps its undelivered events, and each setting that the body leaves out. Null resets a
+    /// setting.
     pub(super) async fn add_target(&self) -> Result<Value, Failure> {
-        let target = Target::new(&self.parameter::<String>("name")?, &self.json()?);
-        let target = target.map_err(|why| Failure::invalid(format!("The target is invalid: {why}.")))?;
-        let id = target.id.clone();
-        let record = AdminRecord::from(target);
+        let name: String = self.parameter("name")?;
+        let changes = self.json()?;
+        let id = Target::id_for(&name, &changes).map_err(invalid)?;
         self.refuse_environment_target(&id)?;
         let existing = self.service.read_targets().await?;
         if existing.iter().filter(|other| other.id != id).count() >= MAX_TARGETS {
             return Err(Failure::invalid(format!("A store can have at most {MAX_TARGETS} targets. Remove one first.")));
         }
-        self.service
-            .change_admin_record(&RecordName::Target(id.clone()), |_| Ok::<_, Failure>(Some(record.clone())))
-            .await?;
-        Ok(to_value(&AddTargetResponse { id: id.to_string(), arn: id.arn() }))
+        let edit = |old: Option<&AdminRecord>| {
+            let settings = old.and_then(as_target).map_or_else(|| changes.clone(), |old| old.settings_with(&changes));
+            Target::new(&name, &settings).map(|new| Some(AdminRecord::from(new))).map_err(invalid)
+        };
+        let changed = self.service.change_admin_record(&RecordName::Target(id.clone()), edit).await?;
+        let has_lost_token = changed.old.as_ref().and_then(as_target).is_some_and(|old| old.loses_token_with(&changes));
+        let warnings = Vec::from_iter(has_lost_token.then_some(TOKEN_DROPPED));
+        Ok(to_value(&AddTargetResponse { id: id.to_string(), arn: id.arn(), warnings }))
     }
 
     /// Removes a target, and drops its undelivered events.
@@ -151,4 +161,12 @@ impl Admin<'_> {
         }
         Ok(())
     }
+}
+
+fn as_target(record: &AdminRecord) -> Option<&Target> {
+    if let AdminRecord::EventTarget(EventTargetRecord::Settings(target)) = record { Some(target) } else { None }
+}
+
+fn invalid(why: impl Display) -> Failure {
+    Failure::invalid(format!("The target is invalid: {why}."))
 }

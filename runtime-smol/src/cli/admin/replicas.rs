@@ -1,67 +1,20 @@
 //! `lode replicate`: manages replicas, which are the copies of a bucket that the server maintains in other S3 stores.
 
+mod add;
 mod comparison;
 mod status;
-
-use std::num::NonZeroU64;
 
 use http_types::Method;
 use serde::{Deserialize, Serialize};
 
 pub(in crate::cli) use self::status::table;
 use self::status::{FailedObject, ReplicaList, wait};
-use super::{Admin, FailureCounts, Query, json_body};
-use crate::cli::foreign_key;
-use crate::cli::lenient_json::{self, Printable, or_default};
+use super::{Admin, FailureCounts, Query};
+use crate::cli::lenient_json::{self, or_default};
 use crate::cli::table::{Cell, Table};
-use crate::startup::args::{NewReplica, OneReplica, ReplicateAction};
-use crate::startup::declared_file::text_of;
+use crate::startup::args::{OneReplica, ReplicateAction};
 use crate::startup::failure::Failure;
-use crate::startup::output::{Output, remark, to_json};
-
-#[derive(Serialize)]
-struct AddReplica<'a> {
-    url: &'a str,
-    access_key: &'a str,
-    secret_key: &'a str,
-    token: Option<&'a str>,
-    region: Option<&'a str>,
-    /// How requests name the target bucket: `auto`, `path` or `virtual`.
-    addressing: &'a str,
-    /// The text of the certificates to trust.
-    ca: Option<String>,
-    prefix: Option<&'a str>,
-    /// Whether an object that is deleted here is also deleted at the target.
-    deletes: bool,
-    /// Whether deletions of single versions are replicated too, which destroys data at the target.
-    removes_versions: bool,
-    /// The bandwidth limit, in bytes per second.
-    rate: Option<u64>,
-    /// If more changes than this are waiting, the server compares the whole bucket instead.
-    queue_limit: Option<NonZeroU64>,
-    target_prefix: Option<&'a str>,
-    storage_class: Option<&'a str>,
-    /// Whether to copy encrypted objects even if the target does not confirm that it encrypts them.
-    allows_unencrypted: bool,
-    /// Whether to copy locked objects even if the target bucket has no Object Lock.
-    allows_unlocked: bool,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct AddedReplica {
-    #[serde(deserialize_with = "or_default")]
-    id: Option<String>,
-    url: Printable,
-    /// Whether the server has created the bucket at the target.
-    #[serde(deserialize_with = "or_default")]
-    created: bool,
-    /// Whether the bucket was already replicated to this target.
-    #[serde(deserialize_with = "or_default")]
-    replaced: bool,
-    #[serde(deserialize_with = "or_default")]
-    warnings: Vec<Printable>,
-}
+use crate::startup::output::{Output, to_json};
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -81,7 +34,7 @@ struct BucketName<'a> {
 pub(in crate::cli) async fn run(action: &ReplicateAction, output: Output) -> Result<(), Failure> {
     let admin = Admin::new(&action.common().cluster);
     match action {
-        ReplicateAction::Add(new) => add(&admin, new, output).await,
+        ReplicateAction::Add(new) => add::run(&admin, new, output).await,
         ReplicateAction::List { bucket, wait: true, .. } => wait(&admin, bucket.as_deref(), None, output).await,
         ReplicateAction::List { bucket, .. } => {
             let list = ReplicaList::fetch(&admin, bucket.as_deref()).await?;
@@ -146,46 +99,6 @@ pub(in crate::cli) async fn run(action: &ReplicateAction, output: Output) -> Res
             output.done(&message, &to_json(&BucketName { bucket }))
         }
     }
-}
-
-async fn add(admin: &Admin, new: &NewReplica, output: Output) -> Result<(), Failure> {
-    let key = foreign_key::find(new.target_key_file.as_deref(), new.target_profile.as_deref())?;
-    let key = key.ok_or_else(|| Failure::Usage("use --target-key-file or --target-profile".into()))?;
-    let body = json_body(&AddReplica {
-        url: &new.url,
-        access_key: &key.id,
-        secret_key: key.secret.expose(),
-        token: key.token.as_deref(),
-        region: new.target_region.as_deref(),
-        addressing: new.target_addressing.as_str(),
-        ca: new.target_ca.as_deref().map(text_of).transpose()?,
-        prefix: new.prefix.as_deref(),
-        deletes: !new.no_deletes,
-        removes_versions: new.remove_versions,
-        rate: new.rate.map(|rate| rate.as_u64()),
-        queue_limit: new.queue_limit,
-        target_prefix: new.target_prefix.as_deref(),
-        storage_class: new.storage_class.as_deref(),
-        allows_unencrypted: new.allow_unencrypted,
-        allows_unlocked: new.allow_unlocked,
-    });
-    let response = admin.call(Method::Put, "add-replica", &[("bucket", &new.bucket)], &body).await?;
-    let added: AddedReplica = lenient_json::read(&response);
-    // With `--json`, the warnings are part of the printed response.
-    if !output.is_json() {
-        for warning in &added.warnings {
-            remark(&format!("warning: {warning}"));
-        }
-    }
-    let mut message = format!("{} is being replicated to {}", new.bucket, added.url);
-    if added.created {
-        message += ", which was created";
-    }
-    if added.replaced {
-        message += ", now with this access key and these options";
-    }
-    output.done(&(message + "\n"), &response)?;
-    if new.wait { wait(admin, Some(&new.bucket), added.id.as_deref(), output).await } else { Ok(()) }
 }
 
 async fn list_failures(admin: &Admin, replica: &OneReplica, output: Output) -> Result<(), Failure> {

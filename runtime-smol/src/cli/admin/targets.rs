@@ -6,7 +6,8 @@ use http_types::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Admin, FailureCounts, Query, json_body};
+use super::option_change::OptionChange;
+use super::{Admin, FailureCounts, Query, json_body, show_warnings};
 use crate::cli::lenient_json::{self, Printable, nested, or_default};
 use crate::cli::table::{Cell, Table};
 use crate::startup::args::{NewTarget, TargetAction, TargetFailures};
@@ -17,15 +18,21 @@ use crate::startup::output::{Output, to_json};
 #[derive(Serialize)]
 struct AddTarget<'a> {
     url: String,
-    auth_token: Option<String>,
+    #[serde(skip_serializing_if = "OptionChange::keeps")]
+    auth_token: OptionChange<String>,
     /// This and the next two fields are for AMQP targets.
-    exchange: Option<&'a str>,
-    exchange_type: Option<&'a str>,
-    routing_key: Option<&'a str>,
+    #[serde(skip_serializing_if = "OptionChange::keeps")]
+    exchange: OptionChange<&'a str>,
+    #[serde(skip_serializing_if = "OptionChange::keeps")]
+    exchange_type: OptionChange<&'a str>,
+    #[serde(skip_serializing_if = "OptionChange::keeps")]
+    routing_key: OptionChange<&'a str>,
     /// If more events than this are waiting, the server drops the oldest.
-    queue_limit: Option<NonZeroU64>,
+    #[serde(skip_serializing_if = "OptionChange::keeps")]
+    queue_limit: OptionChange<NonZeroU64>,
     /// Whether to give up an event that a full or failed AMQP queue rejects, so that the other queues get no duplicates.
-    skip_full_queues: bool,
+    #[serde(skip_serializing_if = "OptionChange::keeps")]
+    skip_full_queues: OptionChange<bool>,
 }
 
 #[derive(Default, Deserialize)]
@@ -114,14 +121,15 @@ async fn add(admin: &Admin, new: &NewTarget, output: Output) -> Result<(), Failu
     let request = AddTarget {
         // `-` reads the URL from standard input.
         url: if new.url == "-" { secret_in(new.url.as_ref())? } else { new.url.clone() },
-        auth_token: new.token_file.as_deref().map(secret_in).transpose()?,
-        exchange: new.exchange.as_deref(),
-        exchange_type: new.exchange_type.as_deref(),
-        routing_key: new.routing_key.as_deref(),
-        queue_limit: new.queue_limit,
-        skip_full_queues: new.skip_full_queues,
+        auth_token: OptionChange::new(new.token_file.as_deref().map(secret_in).transpose()?, new.no_token),
+        exchange: OptionChange::new(new.exchange.as_deref(), new.no_exchange),
+        exchange_type: OptionChange::new(new.exchange_type.as_deref(), new.no_exchange),
+        routing_key: OptionChange::new(new.routing_key.as_deref(), new.no_routing_key),
+        queue_limit: OptionChange::new(new.queue_limit, new.default_queue_limit),
+        skip_full_queues: OptionChange::flag(new.skip_full_queues, new.no_skip_full_queues),
     };
     let response = admin.call(Method::Put, "add-target", &[("name", &new.target.name)], &json_body(&request)).await?;
+    show_warnings(&response);
     let Target { arn, .. } = lenient_json::read(&response);
     output.answer(&format!("{arn}\n"), &response)
 }

@@ -16,7 +16,9 @@ Examples:
   lode target add jobs amqp://lode:password@broker --exchange uploads
   lode target test thumbs")]
 pub(crate) enum TargetAction {
-    /// Add or replace a target and print its ARN; queued events are kept
+    /// Add or change a target, and print its ARN
+    ///
+    /// An existing target keeps its queued events, and the options that are not given. Its token is not sent to another server.
     #[command(visible_alias = "create")]
     Add(NewTarget),
     /// List targets with their backlog, last error and any missed events
@@ -74,9 +76,17 @@ pub(crate) struct NewTarget {
     #[arg(long, value_name = "FILE")]
     pub(crate) token_file: Option<PathBuf>,
 
+    /// Stop sending a token
+    #[arg(long, conflicts_with = "token_file", hide_short_help = true)]
+    pub(crate) no_token: bool,
+
     /// AMQP exchange, which is declared as durable if it is missing
     #[arg(long, value_name = "NAME")]
     pub(crate) exchange: Option<String>,
+
+    /// Publish to the broker's default exchange again
+    #[arg(long, conflicts_with = "exchange", hide_short_help = true)]
+    pub(crate) no_exchange: bool,
 
     /// Type of the exchange, if it has to be declared [default: fanout]
     #[arg(long, value_name = "TYPE")]
@@ -86,13 +96,25 @@ pub(crate) struct NewTarget {
     #[arg(long, value_name = "KEY")]
     pub(crate) routing_key: Option<String>,
 
+    /// Stop sending a routing key
+    #[arg(long, conflicts_with = "routing_key", hide_short_help = true)]
+    pub(crate) no_routing_key: bool,
+
     /// Do not retry an event that a full or failed AMQP queue rejects: that queue misses it, and the others get no duplicates
     #[arg(long, requires = "exchange")]
     pub(crate) skip_full_queues: bool,
 
+    /// Retry such events again
+    #[arg(long, conflicts_with = "skip_full_queues", hide_short_help = true)]
+    pub(crate) no_skip_full_queues: bool,
+
     /// Maximum number of queued events; beyond that the oldest are dropped [default: 100000]
     #[arg(long, value_name = "NUMBER")]
     pub(crate) queue_limit: Option<std::num::NonZeroU64>,
+
+    /// Return to the default queue limit
+    #[arg(long, conflicts_with = "queue_limit", hide_short_help = true)]
+    pub(crate) default_queue_limit: bool,
 }
 
 impl TargetAction {

@@ -77,9 +77,10 @@ impl Admin<'_> {
             response.changes.push(what);
             return Ok(());
         }
-        match Box::pin(self.add_rule(&rule.bucket, rule.settings.clone())).await {
+        match Box::pin(self.add_rule(&rule.bucket, rule.settings.clone(), None)).await {
             Ok(added) => {
                 response.warnings.extend(added.warnings.iter().map(|warning| format!("{what}: {warning}")));
+                response.warnings.extend(added.advice.map(|advice| format!("{what}: {advice}")));
                 response.changes.push(what);
             }
             Err(failure) if options.tolerates_far_stores && failure.status < 500 => {

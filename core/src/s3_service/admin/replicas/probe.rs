@@ -1,6 +1,7 @@
 //! Tries out the target of a new replication rule, without leaving an object there.
 
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::{Admin, Failure, failed, invalid};
@@ -20,6 +21,9 @@ use crate::s3_service::replicas::{SAME_BUCKET, find_circle};
 /// How many pages of versions are searched for an imported one. The client waits meanwhile.
 const IMPORT_SEARCH_PAGES: usize = 100;
 
+/// The lifecycle configuration that the operator is advised to give a new target bucket.
+const EXPIRE_AFTER_30_DAYS: &str = r#"{"Rules":[{"ID":"old-versions","Status":"Enabled","Filter":{},"NoncurrentVersionExpiration":{"NoncurrentDays":30}}]}"#;
+
 pub(super) struct Probed {
     pub(super) target: Remote,
     /// Whether the probe has created the target bucket.
@@ -28,6 +32,8 @@ pub(super) struct Probed {
     pub(super) has_objects: bool,
     /// Warnings about what will not work with this target.
     pub(super) warnings: Vec<&'static str>,
+    /// How to let old versions expire, if the probe has created a bucket that keeps them.
+    pub(super) advice: Option<String>,
 }
 
 impl Admin<'_> {
@@ -51,7 +57,11 @@ impl Admin<'_> {
                 created = store.create_bucket(name, false).await;
             }
             created.map_err(cannot("does not exist, and cannot be created"))?;
-            if has_versions && let Ok(new) = store.open(name).await {
+            // Without versioning, one deletion or overwrite here would destroy the copy too. A bucket that existed before is
+            // its owner's, and keeps its settings.
+            if let Ok(new) = store.open(name).await
+                && new.versioning.is_none()
+            {
                 _ = new.set_setting("versioning", Some(versioning(Some(Versioning::Enabled)).into())).await;
             }
             opened = store.open(name).await;
@@ -63,7 +73,7 @@ impl Admin<'_> {
         let page = target.list(&rule.prefix, None, 1, false).await.map_err(cannot("cannot be listed"))?;
 
         let key = format!("{}lode-probe-{:016x}", rule.prefix, self.service.host.random());
-        let mut warnings = self.probe_permissions(&target, &key, rule, has_versions).await?;
+        let mut warnings = self.probe_permissions(&target, &key, rule).await?;
         let first = ListQuery {
             bucket: rule.bucket.clone(),
             prefix: rule.prefix.clone(),
@@ -103,7 +113,9 @@ impl Admin<'_> {
                  --allow-unencrypted.",
             );
         }
-        Ok(Probed { target, is_created, has_objects: !page.versions.is_empty(), warnings })
+        let keeps_versions = target.versioning == Some(Versioning::Enabled);
+        let advice = (is_created && keeps_versions).then(|| expiry_advice(store, name));
+        Ok(Probed { target, is_created, has_objects: !page.versions.is_empty(), warnings, advice })
     }
 
     /// Fails if the access key cannot write, and returns warnings about its other permissions.
@@ -112,7 +124,6 @@ impl Admin<'_> {
         target: &Remote,
         key: &str,
         rule: &Replica,
-        has_versions: bool,
     ) -> Result<Vec<&'static str>, Failure> {
         let mut headers = Headers::default();
         // Only a Lode target has a site, which is the ID of its bucket. Sending an origin also tests s3:ReplicateObject there.
@@ -168,7 +179,7 @@ impl Admin<'_> {
         // The header `AFTER` makes the deletion depend on the number of the key's latest version.
         // No version has this number, so a Lode writes no delete marker.
         headers.push(AFTER, 1);
-        let tries_delete = rule.deletes && deletes_without_marker(target, has_versions).await;
+        let tries_delete = rule.deletes && deletes_without_marker(target).await;
         if tries_delete && is_denied(target.delete(at, headers).await) {
             warnings.push(
                 "The access key cannot delete, so deletions will fail. Allow s3:DeleteObject, and also \
@@ -204,12 +215,21 @@ impl Admin<'_> {
 }
 
 /// Whether deleting a missing key is certain to leave nothing at the target.
-async fn deletes_without_marker(target: &Remote, has_versions: bool) -> bool {
+async fn deletes_without_marker(target: &Remote) -> bool {
     if target.site.is_some() {
         return true;
     }
-    // For a bucket with versions, another call that has just created the target may be enabling its versioning now.
-    target.versioning.is_none() && (!has_versions || target.lacks_versioning().await)
+    // Another call that has just created the target may be enabling its versioning now.
+    target.versioning.is_none() && target.lacks_versioning().await
+}
+
+fn expiry_advice(store: &Store, bucket: &str) -> String {
+    let endpoint = store.endpoint();
+    format!(
+        "The new bucket has versioning, so it keeps what is deleted or overwritten here. To let such versions expire after \
+         30 days, run this with an access key of the target: `aws --endpoint-url {endpoint} s3api \
+         put-bucket-lifecycle-configuration --bucket {bucket} --lifecycle-configuration '{EXPIRE_AFTER_30_DAYS}'`"
+    )
 }
 
 async fn versioning_warning(target: &Remote, has_versions: bool) -> &'static str {
@@ -219,6 +239,6 @@ async fn versioning_warning(target: &Remote, has_versions: bool) -> &'static str
     } else if has_versions {
         "The target keeps no versions, so it gets only the current ones. Enable versioning there."
     } else {
-        "The target keeps no versions, so what is overwritten here is lost there, too. Enable versioning there."
+        "The target keeps no versions, so what is deleted or overwritten here is lost there, too. Enable versioning there."
     }
 }

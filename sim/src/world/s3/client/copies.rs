@@ -50,7 +50,9 @@ impl Client {
                     "deletes": deletes, "removes_versions": removes_versions, "queue_limit": queue_limit,
                     "allows_unencrypted": self.far_quirks().allows_unencrypted(),
                 });
-                let add = Sent::Admin("PUT", format!("/-/admin/add-replica?bucket={}", BUCKETS[0]), rule.to_string());
+                // After an attempt that was cut short, the server may know the replica but not its options.
+                let call = format!("/-/admin/add-replica?bucket={}&widen=true", BUCKETS[0]);
+                let add = Sent::Admin("PUT", call, rule.to_string());
                 self.repeat(async |client| {
                     let (status, _) = client.ask(add.clone()).await?;
                     (status == 200).then(|| self.records.copies.borrow_mut().has_replica = true)
