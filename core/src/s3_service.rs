@@ -93,6 +93,7 @@ use self::parts::PartCopyTerms;
 use self::policy::check_anonymous;
 use self::settings::{KnownSettings, RememberedSettings};
 use self::sources::Manifests;
+use crate::api_server::verdict::MistypedPolicy;
 use crate::auth::access_key::AccessKey;
 use crate::auth::openid::Provider;
 use crate::catalog::outbox::ReplicaReport;
@@ -246,6 +247,7 @@ pub struct State {
     has_kept: undo::HasKept,
     targets: targets::Targets,
     replicas: Vec<ReplicaReport>,
+    mistyped_policies: Vec<MistypedPolicy>,
     activity: Activity,
     /// The key under which this server posts its activity for the others.
     activity_key: String,

@@ -9,6 +9,7 @@ from urllib.parse import parse_qsl, urlsplit
 
 from callers import ROLE, account, apply, assume, boto, fill, is_allowed, key_in, may, password, send, session_of, unsigned
 from harness import ROOT, Store, code_of, policy, until
+from mc import Mc
 from mock_provider import Provider, encoded, web_identity
 from postgres import Cluster, database
 
@@ -159,17 +160,39 @@ class OnSqlite(unittest.TestCase):
         self.assertRegex(printed, '"rights": ?"own policy"')
 
     def test_parts_without_effect_are_accepted_with_a_warning(self):
-        document = policy(EVERYTHING, ("Deny", "admin:CreateUsr")) | {"Version": "2099"}
+        document = policy(EVERYTHING, ("Deny", "admin:Heal"))
         declared = {"policies": [{"name": "applied", "document": document}]}
         for printed in [
-            self.store.lode("policy", "create", "mistyped", "-", stdin=json.dumps(document)),
-            self.store.lode("key", "create", "mistyped", "--policy", "-", stdin=json.dumps(document)),
+            self.store.lode("policy", "create", "of-minio", "-", stdin=json.dumps(document)),
+            self.store.lode("key", "create", "of-minio", "--policy", "-", stdin=json.dumps(document)),
             self.store.lode("apply", "-", stdin=json.dumps(declared)),
         ]:
-            self.assertRegex(printed, '(?s)warning: .*Version "2099".*warning: .*statement 2: the action "admin:CreateUsr" has no effect')
-        until("the log has the warning", lambda: "admin:CreateUsr" in self.store.log.read_text())
-        assume(self.url, ROOT, policy(EVERYTHING, ("Deny", "admin:DeleteUsr")))
-        until("the log has the session policy's warning", lambda: "admin:DeleteUsr" in self.store.log.read_text())
+            self.assertRegex(printed, 'warning: .*statement 2: the action "admin:Heal" has no effect')
+        until("the log has the warning", lambda: "admin:Heal" in self.store.log.read_text())
+        assume(self.url, ROOT, policy(EVERYTHING, ("Deny", "admin:SetTier")))
+        until("the log has the session policy's warning", lambda: "admin:SetTier" in self.store.log.read_text())
+
+    def test_typos_are_refused_unless_they_come_unattended_and_then_the_status_names_them(self):
+        def findings():
+            verdict = unsigned("GET", f"{self.console}/cluster", password(ROOT)).json()["verdict"]
+            return [f"{one['severity']}: {one['summary']}" for one in verdict if one["cause"] == "policy_typo"]
+
+        action, version = policy(EVERYTHING, ("Deny", "admin:DeleteUsr")), policy(EVERYTHING) | {"Version": "2012-10-71"}
+        for document, typo in [(action, "admin:DeleteUsr"), (version, "2012-10-71")]:
+            for words in [("policy", "create", "typo", "-"), ("key", "create", "typo", "--policy", "-")]:
+                self.assertIn(typo, self.store.lode(*words, stdin=json.dumps(document), status=1))
+            self.assertEqual(code_of(assume, url=self.url, key=ROOT, limit=document), "MalformedPolicy")
+        fill(self.store, "typos")
+        of_bucket = {"Version": "2012", "Statement": [policy(("Allow", "s3:GetObject", "typos/*"))["Statement"][0] | {"Principal": "*"}]}
+        self.assertEqual(code_of(self.store.s3.put_bucket_policy, Bucket="typos", Policy=json.dumps(of_bucket)), "MalformedPolicy")
+
+        apply(self.store, policies=[{"name": "typo", "document": action}], buckets=[{"name": "typos", "settings": {"policy": of_bucket}}])
+        self.assertTrue(may(self.url, self.store.user("typist", "typo"), "GET", "data/a"))
+        mc = Mc(self.url)
+        for words in [("admin", "policy", "create", "s", "by-mc", mc.file("a", version)), ("anonymous", "set", "download", "s/typos/public")]:
+            self.assertEqual(mc.run(*words).returncode, 0, words)
+        until("the status names all three", lambda: len(findings()) == 3, 120)
+        self.assertRegex("\n".join(findings()), '(?s)^warning: The policy typo .*"admin:DeleteUsr".*notice: The policy by-mc .*notice: .*bucket typos')
 
     def test_credentials_that_expire_create_no_key_without_an_owner(self):
         self.store.lode("key", "require", "on")

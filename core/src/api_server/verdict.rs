@@ -8,6 +8,7 @@ mod catalog;
 mod disks;
 mod history;
 mod objects;
+mod policies;
 mod servers;
 mod targets;
 
@@ -17,6 +18,7 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::fmt;
 
+pub use self::policies::MistypedPolicy;
 use super::shared_settings::Disagreements;
 use super::{ApiServer, Unhealthy};
 use crate::base::address::ServerAddress;
@@ -52,6 +54,8 @@ pub struct Observed {
     pub targets: Vec<TargetReport>,
     #[doc(hidden)]
     pub replicas: Vec<ReplicaReport>,
+    /// The stored policies that have typos, the worst first.
+    pub mistyped_policies: Vec<MistypedPolicy>,
     /// `None` unless the catalog is mirrored.
     #[doc(hidden)]
     pub mirror: Option<MirrorStatus>,
@@ -142,6 +146,7 @@ causes! {
     Outdated "outdated" "A later release has migrated the catalog."
     NotJoined "not_joined" "A new machine has reached none of the store's disks."
     SettingsDiffer "settings_differ" "The API servers differ in a setting that they must share."
+    PolicyTypo "policy_typo" "A stored policy has an unknown action or Version."
     ClockSkew "clock_skew" "The clock of an API server differs from that of the catalog."
     NoSynchronousStandby "no_synchronous_standby" "A failover of PostgreSQL could lose acknowledged writes."
     SecondPrimary "second_primary" "Two servers of PostgreSQL are primaries."
@@ -185,6 +190,7 @@ impl ApiServer {
         judge.objects();
         judge.targets();
         judge.replicas();
+        judge.policies();
         judge.history();
         judge.findings.sort_by_key(|finding| (Reverse(finding.severity), finding.cause));
         judge.findings

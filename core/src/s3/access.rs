@@ -39,6 +39,7 @@ pub(crate) use self::guard::{FULL, denied};
 pub use self::known::KnownKeys;
 #[doc(hidden)]
 pub use self::policy::IdentityPolicy;
+pub use self::policy::PolicyTypo;
 pub(crate) use self::policy::{
     ADMIN_ACTIONS, ASSUME_ROLE, ASSUME_WEB_IDENTITY, BUILT_IN, EVERYTHING, HeldCall, LISTENING, ON_BUCKETS, Purpose,
     READ_HISTORY, Scope, Subject, action_named, call_needing, copies_tags, line_of, name_given_twice,

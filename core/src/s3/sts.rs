@@ -6,7 +6,7 @@ use alloc::string::String;
 use core::ops::RangeInclusive;
 use core::time::Duration;
 
-use super::access::IdentityPolicy;
+use super::access::{IdentityPolicy, PolicyTypo};
 use super::call::unsupported_action;
 use super::error::{ErrorCode, S3Error};
 use super::request::RequestHead;
@@ -92,6 +92,7 @@ impl StsCall {
     pub(crate) fn session_policy(&self) -> Result<Option<String>, S3Error> {
         let Some(text) = &self.policy else { return Ok(None) };
         IdentityPolicy::read(text.as_bytes())?;
+        PolicyTypo::refuse(text.as_bytes())?;
         let packed = super::declared::packed(text);
         if packed.len() > MAX_SESSION_POLICY_BYTES {
             let message =

@@ -9,6 +9,7 @@
 
 mod documents;
 mod routes;
+mod typos;
 
 use alloc::boxed::Box;
 use alloc::string::String;

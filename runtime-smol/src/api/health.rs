@@ -33,6 +33,8 @@ pub(super) fn observe(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> O
     observed.bus_error = engine.link().error();
     observed.targets = engine.own.state.lock().map(|state| state.targets().to_vec()).unwrap_or_default();
     observed.replicas = engine.own.state.lock().map(|state| state.replicas().to_vec()).unwrap_or_default();
+    observed.mistyped_policies =
+        engine.own.state.lock().map(|state| state.mistyped_policies().to_vec()).unwrap_or_default();
     observed.needs_other_secret = engine.own.copy_needs_other_secret.load(Ordering::Relaxed)
         || engine.own.state.lock().is_ok_and(|state| state.log_needs_other_secret());
     observed.mirror = engine.own.catalog.as_ref().and_then(|catalog| catalog.mirror_status());

@@ -144,7 +144,8 @@ impl ApiServer {
                 if engine.own.catalog.is_none() {
                     return std::future::pending().await;
                 }
-                smol::future::or(change_log::keep_up(&auth.service), undo_windows::expire(&auth.service)).await;
+                let upkeep = smol::future::or(change_log::keep_up(&auth.service), undo_windows::expire(&auth.service));
+                smol::future::or(upkeep, Box::pin(auth.service.watch_policies())).await;
             };
             let beside = smol::future::or(beside, of_catalog);
             let mut copier = Copier::new(&engine, &auth.service, secret.as_ref());

@@ -34,6 +34,7 @@ mod public;
 mod scope;
 #[cfg(test)]
 mod tests;
+mod typo;
 mod variables;
 mod warnings;
 
@@ -58,6 +59,7 @@ pub(crate) use self::identity::{BUILT_IN, EVERYTHING, Rule};
 use self::key::ConditionKey;
 pub use self::public::{is_public, settings_for_public};
 pub(crate) use self::scope::{Purpose, Scope};
+pub use self::typo::PolicyTypo;
 use self::variables::{has_variable, resolve};
 use crate::auth::access_key::KeyId;
 use crate::object::Bucket;

@@ -164,7 +164,7 @@ fn parse_policy(request: &Request<'_>, value: &Value) -> Result<Option<String>, 
     };
     let is_minio_client = request.head.target.starts_with(MINIO_PATH.as_bytes());
     let has_no_policy = value.is_null() || text.is_empty() || (is_minio_client && text.parse().is_ok_and(is_empty));
-    if has_no_policy { Ok(None) } else { validate_policy(text.as_bytes()).map(Some) }
+    if has_no_policy { Ok(None) } else { validate_policy(request, text.as_bytes()).map(Some) }
 }
 
 /// Overwrites the name or description with the field of the request, unless that is missing or empty.

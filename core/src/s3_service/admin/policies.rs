@@ -11,13 +11,14 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 pub(super) use self::attachments::Holder;
-use super::{Admin, Failure, time};
+use super::{Admin, Failure, MINIO_PATH, time};
 use crate::auth::identity::{Identity, Label, Name, NamedPolicy};
 use crate::base::json::to_value;
 use crate::base::time::WallTime;
-use crate::s3::access::{BUILT_IN, IdentityPolicy};
+use crate::s3::access::{BUILT_IN, IdentityPolicy, PolicyTypo};
 use crate::s3::declared::packed;
 use crate::s3::error::S3Error;
+use crate::s3_service::Request;
 use crate::s3_service::identities::built_in;
 
 #[derive(Serialize)]
@@ -42,11 +43,14 @@ fn no_such_policy(name: &Label) -> Failure {
 }
 
 /// Validates a policy that a client has sent, and returns the text to store.
-pub(super) fn validate_policy(text: &[u8]) -> Result<String, Failure> {
-    match IdentityPolicy::read(text) {
-        Ok(_) => Ok(packed(&String::from_utf8_lossy(text))),
-        Err(error) => Err(Failure { name: Some("XMinioMalformedIAMPolicy"), status: 400, error }),
+pub(super) fn validate_policy(request: &Request<'_>, text: &[u8]) -> Result<String, Failure> {
+    let malformed = |error| Failure { name: Some("XMinioMalformedIAMPolicy"), status: 400, error };
+    IdentityPolicy::read(text).map_err(malformed)?;
+    // Scripts that were written for MinIO run unattended, and may name actions of a release that Lode does not know.
+    if !request.head.target.starts_with(MINIO_PATH.as_bytes()) {
+        PolicyTypo::refuse(text).map_err(malformed)?;
     }
+    Ok(packed(&String::from_utf8_lossy(text)))
 }
 
 /// Parses a stored policy, and wraps each single statement, action and resource in a list, as MinIO does.
@@ -82,7 +86,7 @@ impl Admin<'_> {
 
     pub(super) async fn add_policy(&self) -> Result<Value, Failure> {
         let name: Label = self.parameter("name")?;
-        let text = validate_policy(&self.body)?;
+        let text = validate_policy(self.request, &self.body)?;
         let replace = |old: Option<&Identity>| Ok::<_, S3Error>(Some(policy_record(old, &text, self.now())));
         self.service.change_identity(&Name::Policy(name.clone()), replace).await?;
         let warnings = self.warn_about(&format!("the policy {name}"), Some(&text));

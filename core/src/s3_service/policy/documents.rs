@@ -9,7 +9,7 @@ use crate::auth::access_key::KeyId;
 use crate::auth::identity::{Identity, Name};
 use crate::catalog::query;
 use crate::object::Bucket;
-use crate::s3::access::{BucketGuard, BucketPolicy};
+use crate::s3::access::{BucketGuard, BucketPolicy, PolicyTypo};
 use crate::s3::answer as documents;
 use crate::s3::call::{BucketSetting, SettingAction};
 use crate::s3::error::{ErrorCode, S3Error};
@@ -42,6 +42,11 @@ impl Service {
                 policy.check_bypass(&settings, cx.client.governing(bucket))?;
                 self.check_principals(&policy).await?;
                 let text = String::from_utf8(text).map_err(|_| ErrorCode::MalformedPolicy)?;
+                // A tool that edits one statement, as `mc anonymous set` does, sends a stored typo back.
+                let stored_typo = settings.get(BucketSetting::Policy.name()).and_then(PolicyTypo::find);
+                if PolicyTypo::find(&text) != stored_typo {
+                    PolicyTypo::refuse(text.as_bytes())?;
+                }
                 // Programs that read the policy back would stumble over a byte order mark.
                 self.set_setting(bucket, BucketSetting::Policy, Some(text.trim_start_matches('\u{feff}'))).await?;
                 self.log_warnings(&format!("the policy of the bucket {bucket}"), &BucketPolicy::warnings(&text));

@@ -14,6 +14,7 @@ use super::claims::condition_key;
 use super::document::{ACTIONS, PRINCIPALS, RESOURCES, parse, quoted, statements, texts};
 use super::identity::{Rule, action_pattern, title, valid_resource};
 use super::key::ConditionKey;
+use super::typo::is_known_version;
 use super::{BucketPolicy, IdentityPolicy, Listed};
 use crate::s3::pattern::is_open;
 
@@ -44,7 +45,7 @@ fn of_document(text: &str, names: &ActionNames, further: impl Fn(usize, &Value) 
     let Ok((_, document)) = parse(text.as_bytes()) else { return Vec::new() };
     let mut warnings = Vec::new();
     if let Some(version) = document.get("Version")
-        && !matches!(version.as_str(), Some("2012-10-17" | "2008-10-17" | ""))
+        && !is_known_version(version)
     {
         let version = format!("{version}");
         warnings.push(format!("the Version {version:.40} is unknown and has no effect: write \"2012-10-17\""));
