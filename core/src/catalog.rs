@@ -80,6 +80,7 @@ pub mod interface;
 mod lifecycle;
 pub mod listing;
 pub mod lock;
+pub mod logouts;
 #[doc(hidden)]
 pub mod mirror;
 pub mod model;

@@ -46,6 +46,10 @@ const PAGES = new Map(
   }),
 );
 
+const NOT_REVOKED =
+  "You are logged out in this browser, but the server could not revoke the session. " +
+  "If somebody may have copied it, change your secret key.";
+
 const frame = h("div", { class: "frame" });
 const main = h("main");
 
@@ -165,7 +169,7 @@ function sidebar({ key, member, is_root, software }) {
   const leave = async () => {
     if (dispatchEvent(new Event("beforeunload", { cancelable: true })) || confirm("Uploads are still running. Log out?")) {
       sessionEvents.dispatchEvent(new CustomEvent("user", { detail: "" }));
-      await logOut();
+      await logOut().catch(() => alert(NOT_REVOKED));
       // The next user of this tab finds nothing of this one in its memory.
       location.reload();
     }

@@ -97,16 +97,21 @@ class Routes(unittest.TestCase):
         cls.server.put("objects", "a")
         cls.reader = ("reader", "secret-of-reader")
         cls.server.operate("PUT", "/keys/reader?rights=read-only&bucket=routes&bucket=objects", {"x-lode-secret": cls.reader[1]})
-        keys = {"stranger": cls.server.add_key("stranger", bucket="another"), "reader": cls.reader, "root": ROOT}
-        cls.sessions = {"nobody": {}, **{name: cls.server.session(key) for name, key in keys.items()}}
+        cls.keys = {"stranger": cls.server.add_key("stranger", bucket="another"), "reader": cls.reader, "root": ROOT}
+        cls.sessions = cls.new_sessions()
+
+    @classmethod
+    def new_sessions(cls):
+        return {"nobody": {}, **{name: cls.server.session(key) for name, key in cls.keys.items()}}
 
     def test_each_route_opens_only_for_those_in_the_table(self):
         document = self.server.operate("GET", "/openapi.json")
         validate(document)
         self.assertCountEqual(ROUTES, [f"{method.upper()} {path}" for path, methods in document["paths"].items() for method in methods])
         for route, examples in ROUTES.items():
+            sessions = self.new_sessions() if route == "DELETE /session" else self.sessions
             for target, expected in examples.items():
-                answers = {name: self.server.send(route.split()[0], target, headers) for name, headers in self.sessions.items()}
+                answers = {name: self.server.send(route.split()[0], target, headers) for name, headers in sessions.items()}
                 with self.subTest(route, target=target):
                     self.assertEqual(" ".join(name for name, answer in answers.items() if answer.status not in (401, 403)), expected)
                     self.assertFalse([name for name, answer in answers.items() if answer.status >= 500 or b"no_such_path" in answer.body])
@@ -177,10 +182,14 @@ class Sessions(Browsing):
         other.goto(self.url + "#/keys")
         expect(other.get_by_role("heading", level=1)).to_have_text("Access keys")
         expect(other.locator("html")).to_have_css("color-scheme", "dark")
+        session = self.page.evaluate("localStorage.getItem('lode-session /')")
+        copied = {"x-lode-session": session, "cookie": f"{cookie['name']}={cookie['value']}"}
+        self.assertEqual(self.server.send("GET", "/keys", copied).status, 200)
         self.button("Log out").click()
         for page in [self.page, other]:
             expect(page.get_by_label("Secret key")).to_be_visible()
         self.assertEqual(self.context.cookies(), [])
+        self.assertIn(b"logged out", self.server.send("GET", "/keys", copied).body)
 
     def test_the_overview_asks_for_nothing_while_a_logout_is_under_way(self):
         self.server = shared_server()

@@ -292,6 +292,8 @@ class TheTable(unittest.TestCase):
                 for key in refused + allowed:
                     with self.subTest(route=route, way=way, key=key):
                         answer = ask(key)
+                        if route == "DELETE /session":
+                            self.session.cache_clear()
                         if only not in (None, way):
                             self.assertIn(answer.status, (400, 401, 403), answer.data)
                         else:

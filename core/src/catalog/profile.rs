@@ -32,6 +32,7 @@ use super::interface::{
     BlobRequest, BucketRequest, ChangeLogRequest, GarbageRequest, KEYS_CLEARED_AT_A_TIME, ListRequest, RecoveryRequest,
     Request, ServerRequest, VersionRequest,
 };
+use super::logouts::LogoutAction;
 use super::records::courier_request::CourierRequest;
 use super::runs::RunRequest;
 use super::uploads::table::UploadRequest;
@@ -80,7 +81,8 @@ impl Request {
             ) => Repeatable.on_rows(changes.len()),
             Self::Server(ServerRequest::Uploaders) => Reads.on_rows(1),
             Self::Server(ServerRequest::Board(request)) if request.action == BoardAction::Read => Reads.on_rows(1),
-            Self::Server(ServerRequest::Board(_)) => Repeatable.on_rows(1),
+            Self::Server(ServerRequest::Logout(request)) if request.action == LogoutAction::Check => Reads.on_rows(1),
+            Self::Server(ServerRequest::Board(_) | ServerRequest::Logout(_)) => Repeatable.on_rows(1),
             Self::Server(
                 ServerRequest::Register { .. } | ServerRequest::ReportSick { .. } | ServerRequest::CheckIn(_),
             ) => Repeatable.on_rows(1),

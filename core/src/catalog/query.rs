@@ -31,6 +31,7 @@ use super::interface::{
 use super::listing::{ListQuery, Page, TaggedPage};
 use super::lock::LockChange;
 use super::lock::request::LockRequest;
+use super::logouts::LogoutRequest;
 use super::outcome::{BlobOutcome, Garbage};
 use super::record::{Found, HeldBlob, VersionRecord};
 use super::records::AdminRecordRequest;
@@ -143,6 +144,12 @@ pub fn check_in(request: CheckIn) -> Query<Roster> {
 pub(crate) fn board(topic: Topic, action: BoardAction) -> Query<Vec<Post>> {
     let request = Request::Server(ServerRequest::Board(Box::new(BoardRequest { topic, action })));
     query!(request, interface::Answer::Server(ServerAnswer::Posts(posts)) => posts)
+}
+
+/// Checks or records the logout of a console session, and tells whether it is logged out afterwards.
+pub(crate) fn logout(request: LogoutRequest) -> Query<bool> {
+    let request = Request::Server(ServerRequest::Logout(Box::new(request)));
+    query!(request, interface::Answer::Server(ServerAnswer::LoggedOut(is_logged_out)) => is_logged_out)
 }
 
 /// A page of the garbage that still has copies, ordered by id.

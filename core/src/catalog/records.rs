@@ -22,6 +22,7 @@
 //! | `activity`    | an API server            | a post's `text`, when `posted`, and `until` when        |
 //! | `trace watch` | a trace                  | the same                                                |
 //! | `trace`       | the trace and a sequence | the same                                                |
+//! | `logout`      | an access key's id       | its logged-out console `sessions`, `all_until`          |
 //! | `recovery`    | `last`                   | `servers` that were read, `at` which time, `former_ids` |
 //! | `store`       | `owners`                 | the `ids` on its disks, `for_new_disks`, `shares_all`   |
 //!
@@ -37,6 +38,7 @@ mod couriers;
 mod format_tests;
 mod leases;
 mod lifecycle;
+mod logouts;
 mod owners;
 pub(super) mod procedure;
 mod recovery;
@@ -64,6 +66,7 @@ pub use self::couriers::{COURIER_LEASE, couriers};
 pub use self::leases::task_leases;
 pub(crate) use self::leases::{REBALANCING, task_leases_of};
 pub use self::lifecycle::take_lifecycle_turn;
+pub use self::logouts::logouts;
 #[doc(hidden)]
 pub use self::owners::add_owners;
 #[doc(hidden)]

@@ -14,6 +14,7 @@ use super::members::Member;
 use super::{Entrance, Note, Request, Service};
 use crate::auth::access_key::{Access, AccessKey, KeyId, SecretKey};
 use crate::auth::failed_logins::FailedLogins;
+use crate::catalog::logouts::Logouts;
 use crate::catalog::query;
 use crate::object::Bucket;
 use crate::routes::access::BasicLogin;
@@ -33,6 +34,8 @@ pub(super) struct Keys {
     known: KnownKeys,
     /// The recent failed logins by client address, from which `slow_down` gets its delay.
     failed: FailedLogins,
+    /// The console's logouts on a server without a catalog, whose only access key is the root key.
+    pub(super) logouts: Logouts,
     /// Signing keys are cached, because deriving one takes longer than checking a signature.
     signing: BTreeMap<(KeyId, Scope), CachedSigningKey>,
 }

@@ -1,14 +1,14 @@
 //! Authenticates a client of the HTTP API or the console, and words the message for a failed login.
 
+mod sessions;
+
 use alloc::borrow::ToOwned as _;
 use alloc::format;
-use alloc::string::{String, ToString as _};
-use alloc::vec::Vec;
+use alloc::string::String;
 
 use super::{Arrival, Login, Proof, Rejection, Request, Service};
 use crate::http::refusal::Refusal;
 use crate::routes::access::BasicLogin;
-use crate::routes::console::{SESSION_HEADER, Session, SessionError};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::signature::{CHANGED_PART, Claim, seems_proxied};
 
@@ -68,25 +68,6 @@ impl Service {
     pub async fn log_in_to_console(&self, request: &Request<'_>, login: &BasicLogin) -> Result<Login, Rejection> {
         let outcome = self.authenticate(request, Proof::Password(login)).await;
         self.accept_or_reject(request, outcome, WRONG_KEY_MESSAGE, LoginMethod::ConsoleSession).await
-    }
-
-    /// Checks the session of the console that the request has.
-    pub(super) async fn resume(&self, request: &Request<'_>, arrival: Arrival<'_>) -> Result<Login, Rejection> {
-        // The cookies are kept as bytes, because other programs on this host may have set some that are not ASCII.
-        let cookies = request.head.headers.iter().filter(|(name, _)| *name == "cookie");
-        let cookies = cookies.map(|(_, value)| *value).collect::<Vec<_>>().join(&b';');
-        let missing = |error: SessionError| Rejection::Unauthorized {
-            is_missing: true,
-            is_session: true,
-            message: error.to_string(),
-        };
-        // A request without the header may carry its session in the URL.
-        let in_target = || Session::in_target(request.head.target);
-        let session = request.header(SESSION_HEADER).map_or_else(in_target, str::parse).map_err(missing)?;
-        session.check(self.host.time_of_day(), &cookies).map_err(missing)?;
-        let outcome = self.authenticate(request, Proof::Session(&session, &cookies)).await;
-        let message = "this session's access key was disabled, deleted or changed";
-        self.accept_or_reject(request, outcome, message, LoginMethod::ConsoleSession).await.inspect(arrival.note_login)
     }
 
     /// Passes a successful login on. A failed one is counted and rejected with this message, unless the catalog was unavailable.

@@ -189,14 +189,17 @@ export async function logIn(proof) {
   localStorage.setItem(STORED, session);
 }
 
-/** Ends the session. The caller must load the page again afterwards, because no further request is sent. */
+/**
+ * Ends the session. It fails if the server could not revoke it, but the browser forgets it in any case. The caller must load the
+ * page again afterwards, because no further request is sent.
+ */
 export async function logOut() {
   if (hasLoggedOut) return;
-  localStorage.removeItem(STORED);
+  // The request takes the session from the storage, so it comes first.
   const answer = call("DELETE", "session");
+  localStorage.removeItem(STORED);
   hasLoggedOut = true;
-  // The cookie alone opens nothing, so it does no harm if the server cannot be told.
-  await answer.catch(() => {});
+  await answer;
 }
 
 /** Whether the session may do everything. @param {Session} session */

@@ -185,9 +185,14 @@ impl Console {
         Ok(Reply::json(StatusCode::Ok, &SignOnRedirect { url, verifier }))
     }
 
-    pub(super) fn log_out(exchange: &Exchange) -> Reply {
-        let cookie = ended_cookie(&exchange.authority(), is_secure(exchange));
-        Reply::empty(StatusCode::NoContent).header("set-cookie", &cookie)
+    /// Revokes the session. The browser loses its cookie even if that fails.
+    pub(super) async fn log_out(auth: &Auth, exchange: &Exchange) -> Reply {
+        let head = HeadCopy::from_exchange(exchange);
+        let reply = match auth.service.log_out(&head.request(&head.headers(), Entrance::Plain)).await {
+            Ok(()) => Reply::empty(StatusCode::NoContent),
+            Err(refusal) => Reply::refusal(&refusal),
+        };
+        reply.header("set-cookie", &ended_cookie(&exchange.authority(), is_secure(exchange)))
     }
 
     pub(super) fn describe(&self, engine: &Engine<Node>, s3: Option<&S3Handler>, exchange: &Exchange) -> Reply {

@@ -244,7 +244,7 @@ impl Service {
             Routing::LogIn => Console::log_in(&self.auth, exchange).await.unwrap_or_else(|refused| *refused),
             Routing::SignOn => Console::sign_on(&self.auth, exchange).await.unwrap_or_else(|refused| *refused),
             Routing::Session => console?.describe(engine, self.s3.as_deref(), exchange),
-            Routing::LogOut => Console::log_out(exchange),
+            Routing::LogOut => Console::log_out(&self.auth, exchange).await,
             Routing::Rights => {
                 let (s3, key) = s3_and_key?;
                 Console::rights(s3, exchange, &key).await.unwrap_or_else(|refused| *refused)

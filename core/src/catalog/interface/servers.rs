@@ -11,6 +11,7 @@ use core::time::Duration;
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::catalog::board::{BoardRequest, Post};
+use crate::catalog::logouts::LogoutRequest;
 use crate::catalog::outcome::SickReport;
 use crate::catalog::roster::{CheckIn, Roster};
 use crate::catalog::upkeep::Owners;
@@ -34,6 +35,8 @@ pub enum ServerRequest {
     CheckIn(Box<CheckIn>),
     /// Reads or changes the posts of the API servers. Answered by `Posts`.
     Board(Box<BoardRequest>),
+    /// Checks or records that a console session is logged out. Answered by `LoggedOut`.
+    Logout(Box<LogoutRequest>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,4 +49,5 @@ pub enum ServerAnswer {
     Owners(Owners),
     Roster(Box<Roster>),
     Posts(Vec<Post>),
+    LoggedOut(bool),
 }

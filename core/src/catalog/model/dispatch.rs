@@ -166,6 +166,7 @@ impl Catalog {
             }
             ServerRequest::CheckIn(request) => self.run_procedure(now, records::check_in(request)),
             ServerRequest::Board(request) => self.run_procedure(now, records::use_board(request)),
+            ServerRequest::Logout(request) => self.run_procedure(now, records::logouts(request)),
             ServerRequest::AddOwners(more) => self.run_procedure(now, records::add_owners(more)),
         }
     }

@@ -148,6 +148,7 @@ conversions! {
         }
         Request::Unmarked(request) => CatalogRequest::Changes(ChangeRequest::Unmarked(Box::new((*request).into()))),
         internal @ (Request::Server(ServerRequest::AddOwners(_) | ServerRequest::CheckIn(_) | ServerRequest::Board(_))
+        | Request::Server(ServerRequest::Logout(_))
         | Request::Run(_)
         | Request::AdminRecord(_)
         | Request::History(_)
@@ -218,6 +219,7 @@ conversions! {
     to_released {
         Answer::Repairs(steps) => CatalogAnswer::Upkeep(UpkeepAnswer::Repairs(steps.into_iter().map(Into::into).collect())),
         internal @ (Answer::Server(ServerAnswer::Owners(_) | ServerAnswer::Roster(_) | ServerAnswer::Posts(_))
+        | Answer::Server(ServerAnswer::LoggedOut(_))
         | Answer::Run(_)
         | Answer::AdminRecord(_)
         | Answer::History(_)

@@ -70,6 +70,7 @@ fn internal(request: &Request) -> Procedure<'_, Answer> {
         Request::Server(ServerRequest::AddOwners(more)) => records::add_owners(more),
         Request::Server(ServerRequest::CheckIn(request)) => records::check_in(request),
         Request::Server(ServerRequest::Board(request)) => records::use_board(request),
+        Request::Server(ServerRequest::Logout(request)) => records::logouts(request),
         Request::AdminRecord(request) => records::admin_records(request),
         Request::Courier(request) => records::couriers(request),
         Request::Run(request) => records::run_leases(request),

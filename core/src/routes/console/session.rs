@@ -1,5 +1,5 @@
 //! Sessions of the console. No server stores them: the secret of the key proves them. So they work on every API server,
-//! survive a restart, and end with their key.
+//! survive a restart, and end with their key. The catalog lists those that were [logged out](crate::catalog::logouts).
 //!
 //! A session has two halves, and neither works alone or tells the secret:
 //!
@@ -21,6 +21,7 @@ use crate::auth::access_key::{AccessKey, AnyKeyId, KeyId};
 use crate::base::name::escape::{escape_except, unescape};
 use crate::base::time::WallTime;
 use crate::base::{decimal, hex};
+use crate::catalog::logouts::SessionId;
 use crate::http::path_and_query;
 use crate::routes::versions::parameter;
 
@@ -28,6 +29,9 @@ use crate::routes::versions::parameter;
 pub const SESSION_HEADER: &str = "x-lode-session";
 
 const LASTS: Duration = Duration::from_secs(12 * 60 * 60);
+
+/// How far the clock of the server that began a session may be ahead of this one's.
+const MAX_CLOCK_SKEW: Duration = Duration::from_secs(60 * 60);
 
 /// The names of the cookies begin with this.
 const COOKIE: &str = "lode-session-";
@@ -50,6 +54,8 @@ pub enum SessionError {
     Missing,
     #[error("the session has expired: log in again")]
     Ended,
+    #[error("the session was logged out: log in again")]
+    LoggedOut,
     #[error("the browser has not sent the session cookie: allow cookies for this address, and log in again")]
     NoCookie,
 }
@@ -74,6 +80,10 @@ impl Session {
         &self.key
     }
 
+    pub(crate) fn id(&self) -> SessionId {
+        SessionId::new(self.ends, self.nonce)
+    }
+
     pub(crate) fn token(&self) -> Option<&str> {
         self.token.as_deref()
     }
@@ -83,7 +93,8 @@ impl Session {
     /// # Errors
     /// If the time is over, or no proof came with the session.
     pub fn check(&self, now: WallTime, cookies: &[u8]) -> Result<(), SessionError> {
-        if now >= self.ends {
+        // Whoever has the secret can make up a session with any end, and its logout would be stored until then.
+        if now >= self.ends || self.ends > now + LASTS + MAX_CLOCK_SKEW {
             return Err(SessionError::Ended);
         }
         proofs(cookies).next().map(drop).ok_or(SessionError::NoCookie)

@@ -141,7 +141,7 @@ pub static ROUTES: &[Route] = &[
     route("POST", "/session", Right::OwnPage, "session", LogIn, Console)
         .told("Log in with the JSON body `{id, secret}`, or `{provider, verifier, code, state}`", &[(200, "`{session}`, and a cookie."), (401, "The access key is refused.")]),
     route("DELETE", "/session", Right::OwnPage, "session", LogOut, Console)
-        .told("Log out", &[(204, "The cookie is removed.")]),
+        .told("Log out", &[(204, "The session is revoked, and its cookie is removed."), (503, "Only the cookie is removed, because the catalog does not answer.")]),
     route("GET", "/console/sign-on", Right::Anybody, "sign-on", SignOn, Console)
         .told("List the providers of single sign-on", &[(200, "`{providers: [{name, display_name}]}`")]),
     route("POST", "/console/sign-on", Right::OwnPage, "sign-on", SignOn, Console)

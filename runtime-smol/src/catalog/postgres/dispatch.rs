@@ -145,6 +145,7 @@ async fn about_servers(session: &mut Session, request: &ServerRequest) -> Result
         }
         ServerRequest::CheckIn(request) => run(session, records::check_in(request)).await,
         ServerRequest::Board(request) => run(session, records::use_board(request)).await,
+        ServerRequest::Logout(request) => run(session, records::logouts(request)).await,
         ServerRequest::AddOwners(more) => run(session, records::add_owners(more)).await,
     }
 }

@@ -171,6 +171,7 @@ fn about_servers(connection: &Connection, now: WallTime, request: &ServerRequest
         }
         ServerRequest::CheckIn(request) => run(connection, now, records::check_in(request)),
         ServerRequest::Board(request) => run(connection, now, records::use_board(request)),
+        ServerRequest::Logout(request) => run(connection, now, records::logouts(request)),
         ServerRequest::AddOwners(more) => run(connection, now, records::add_owners(more)),
     }
 }

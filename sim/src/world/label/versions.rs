@@ -118,7 +118,12 @@ pub(crate) fn catalog_request(request: &Request) -> String {
         Request::Recovery(RecoveryRequest::Renew { id }) => format!("renew as {id}"),
         Request::Blob(BlobRequest::Repairs { .. })
         | Request::Bucket(BucketRequest::Redundancy)
-        | Request::Server(ServerRequest::AddOwners(_) | ServerRequest::CheckIn(_) | ServerRequest::Board(_))
+        | Request::Server(
+            ServerRequest::AddOwners(_)
+            | ServerRequest::CheckIn(_)
+            | ServerRequest::Board(_)
+            | ServerRequest::Logout(_),
+        )
         | Request::Task(_)
         | Request::Run(_)
         | Request::AdminRecord(_)
@@ -218,7 +223,9 @@ pub(super) fn catalog_answer(answer: &Answer) -> String {
         Answer::Recovery(RecoveryAnswer::Compared(standing)) => format!("stale: {}", standing.is_stale),
         Answer::Repairs(_)
         | Answer::Bucket(BucketAnswer::Redundancy(_))
-        | Answer::Server(ServerAnswer::Owners(_) | ServerAnswer::Roster(_) | ServerAnswer::Posts(_))
+        | Answer::Server(
+            ServerAnswer::Owners(_) | ServerAnswer::Roster(_) | ServerAnswer::Posts(_) | ServerAnswer::LoggedOut(_),
+        )
         | Answer::Task(_)
         | Answer::Run(_)
         | Answer::AdminRecord(_)
