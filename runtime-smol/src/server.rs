@@ -6,4 +6,5 @@ pub(crate) mod all_in_one;
 pub(crate) mod api;
 pub(crate) mod data;
 pub(crate) mod dev;
+mod exports;
 mod shared;

@@ -41,7 +41,7 @@ class Server(TerminalTest):
     def test_another_terminal_gets_the_same_variables(self):
         fresh = dict(self.variables)
         self.start_store()
-        show = "env | grep -E '^(AWS_|LODE_KEY_FILE)' | sort"
+        show = "env | grep -E '^(AWS_|LODE_KEY_FILE|LODE_SERVER)' | sort"
         pasted = self.type(show)
         self.variables = fresh
         self.assertEqual(self.type(*steps(PAGE, "The root key"), show), pasted)

@@ -1,6 +1,9 @@
 # Lode on one machine:    docker compose --file one-machine.yaml up --detach
 #
-# S3 is on port 9000. The first start makes a root key, and shows it in `docker compose --file one-machine.yaml logs`.
+# S3 is on port 9000. The first start makes a root key. To read it, run:
+#
+#     docker compose --file one-machine.yaml cp lode:/data/lode.sys/root.key - | tar -xO
+#
 # To choose it yourself, set LODE_ROOT_KEY and LODE_ROOT_SECRET, for example in a file .env beside this one.
 name: lode
 

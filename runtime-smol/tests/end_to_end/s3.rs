@@ -1,5 +1,6 @@
 //! Signed S3 requests to `lode server`.
 
+use std::process::Command;
 use std::{fs, thread};
 
 use lode_tests::base::content;
@@ -9,10 +10,13 @@ use lode_tests::server::OneMachine;
 
 use crate::store;
 
-/// The value of `variable` in the `export` lines of this output.
+/// The value of `variable` in a shell into which the `export` lines of this output were pasted.
 fn exported(output: &str, variable: &str) -> String {
-    let value = output.split_whitespace().find_map(|word| word.strip_prefix(variable)?.strip_prefix('='));
-    value.unwrap_or_else(|| panic!("{variable} is not in:\n{output}")).trim_matches('\'').to_owned()
+    let exports: Vec<_> = output.lines().filter(|line| line.trim_start().starts_with("export ")).collect();
+    let script = format!("{}\nprintf %s \"${variable}\"", exports.join("\n"));
+    let printed = Command::new("/bin/sh").env_clear().args(["-c", &script]).output().unwrap();
+    assert!(!printed.stdout.is_empty(), "{variable} is not in:\n{output}");
+    String::from_utf8(printed.stdout).unwrap()
 }
 
 /// This is the README's first example.

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr};
-use std::os::fd::AsFd as _;
+use std::path::Path;
 
 use lode_core::base::address::DiskId;
 use lode_core::catalog::mirror::{CopyStatus, MirrorStatus};
@@ -14,12 +14,13 @@ use lode_smol::api::catalog_copies::CatalogCopies;
 use lode_smol::api::s3::Region;
 use serde::Serialize;
 
-use super::kept_key::{ChosenRootKey, KeySource, shell_quote};
+use super::kept_key::{ChosenRootKey, KeySource};
 use super::ports::Ports;
 use super::settings::Settings;
 use super::start::Started;
 use super::store::Store;
 use super::systemd;
+use crate::server::exports::{is_main_process_of_container, may_print_secrets, secret_in_file, shell_quote};
 use crate::startup::args::ServerArgs;
 use crate::startup::output::print;
 use crate::startup::progress::{counted, size};
@@ -104,7 +105,7 @@ impl Announcement {
         };
         let mirror = started.catalog.catalog.as_ref().and_then(|catalog| catalog.mirror_status());
         // `--anonymous` keeps the secret out of the output. It has nothing to do with anonymous access.
-        let shows_secret = root.source.is_generated() && !args.anonymous && !is_stdout_the_journal();
+        let shows_secret = root.source.is_generated() && !args.anonymous && may_print_secrets();
         let facts = Facts {
             api: Listener { address: ports.s3.address(), has_tls: settings.tls.is_some() },
             console: Listener { address: ports.console.address(), has_tls: settings.console_tls.is_some() },
@@ -155,19 +156,39 @@ impl Facts<'_> {
         if !args.quiet || self.root.source.is_generated() {
             text += &line("Root key:", describe_root_key(self.root));
         }
-        if let Some(secret) = self.secret {
-            let url = self.api.url();
-            let region = &self.region;
-            let id = self.root.key.access_key();
+        if let KeySource::Generated(file) = &self.root.source {
+            text += &self.export_lines(file);
+        }
+        text
+    }
+
+    /// The lines that give a new root key, which is stored in `file`, to the clients in another terminal.
+    fn export_lines(&self, file: &Path) -> String {
+        let path = shell_quote(&file.to_string_lossy());
+        let mut text = String::from("\n");
+        if self.secret.is_some() {
+            text += "The secret key is shown only once. ";
+        } else if is_main_process_of_container() {
             text += &format!(
-                "\nThe secret key is shown only once. For S3 clients and the `lode` commands:\n\n  \
-                 export AWS_ENDPOINT_URL={url} AWS_DEFAULT_REGION={region}\n  \
-                 export AWS_ACCESS_KEY_ID={id} AWS_SECRET_ACCESS_KEY={secret}\n"
+                "To read the secret key from outside the container, run: docker cp CONTAINER:{path} - | tar -xO\n"
             );
-            if let Some(file) = self.root.source.file() {
-                text += &format!("  export LODE_KEY_FILE={}\n", shell_quote(&file.to_string_lossy()));
-            }
-            text.push('\n');
+        } else {
+            text += "The secret key is in that file. ";
+        }
+        let s3_url = shell_quote(&self.api.url());
+        let console_url = shell_quote(&self.console.url());
+        let region = &self.region;
+        let id = self.root.key.access_key();
+        let secret = self.secret.map_or_else(|| secret_in_file(file), shell_quote);
+        text += &format!(
+            "For S3 clients and the `lode` commands:\n\n  \
+             export AWS_ENDPOINT_URL={s3_url} AWS_DEFAULT_REGION={region}\n  \
+             export AWS_ACCESS_KEY_ID={id} AWS_SECRET_ACCESS_KEY={secret}\n  \
+             export LODE_SERVER={console_url} LODE_KEY_FILE={path}\n\n"
+        );
+        if self.api.has_tls {
+            text += "In the https:// URLs, use a host name that is on the certificate. For a private CA, also set \
+                     AWS_CA_BUNDLE and LODE_TLS_CA.\n\n";
         }
         text
     }
@@ -297,13 +318,6 @@ fn describe_root_key(root: &ChosenRootKey) -> String {
         KeySource::Stored(file) => format!("{}, stored in {}", root.key.access_key(), file.display()),
         KeySource::Generated(file) => format!("{}, generated and stored in {}", root.key.access_key(), file.display()),
     }
-}
-
-/// Whether the standard output is systemd's journal, which keeps what it gets, and which other users may read.
-fn is_stdout_the_journal() -> bool {
-    // systemd sets this variable to the device and inode of the stream that leads to the journal.
-    let output = rustix::fs::fstat(std::io::stdout().as_fd()).map(|found| format!("{}:{}", found.st_dev, found.st_ino));
-    output.is_ok_and(|output| std::env::var("JOURNAL_STREAM") == Ok(output))
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use lode_smol::catalog::root_key::RootKey;
 
 use super::folder::{ROOT_KEY, cannot_write, write_failed};
 use super::store::Store;
+use crate::server::exports::shell_quote;
 use crate::startup::cluster_key::no_random_bytes;
 use crate::startup::failure::Failure;
 use crate::startup::root_key;
@@ -95,13 +96,4 @@ fn key_file_text(key: &RootKey) -> String {
     let id = shell_quote(key.access_key());
     let secret = shell_quote(key.secret().expose());
     format!("{id_variable}={id}\n{secret_variable}={secret}\n")
-}
-
-/// Quotes the text if a shell would not read it literally.
-pub(super) fn shell_quote(text: &str) -> String {
-    if text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte)) {
-        text.to_owned()
-    } else {
-        format!("'{}'", text.replace('\'', r"'\''"))
-    }
 }

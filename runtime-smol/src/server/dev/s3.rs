@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 use std::net::{SocketAddr, TcpListener};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use lode_core::catalog::interface::{BucketRequest, Request};
@@ -15,6 +16,7 @@ use lode_smol::catalog::root_key::RootKey;
 use lode_smol::tls::{ServerTls, TlsFiles, TlsMode};
 
 use super::layout::Layout;
+use crate::server::exports::{may_print_secrets, secret_in_file, shell_quote};
 use crate::server::shared::website_endpoint;
 use crate::startup::args::DevArgs;
 use crate::startup::failure::Failure;
@@ -38,6 +40,10 @@ pub(super) async fn create_buckets(catalog: &dyn Catalog, buckets: &[Bucket]) ->
 /// The settings of S3, the console and websites.
 pub(super) struct S3 {
     key: RootKey,
+    /// The file that keeps the root key. `None` if the key was given in the environment.
+    key_file: Option<PathBuf>,
+    /// The API server for the `lode` commands.
+    first_api: Option<SocketAddr>,
     /// The S3 addresses whose ports are free.
     addresses: Vec<SocketAddr>,
     /// The S3 addresses whose ports another program uses.
@@ -55,6 +61,13 @@ enum ConsolePort {
     Taken(u16),
 }
 
+/// The root key's secret as it is printed: the secret itself, or where to find it.
+struct Secret {
+    description: String,
+    /// A shell expands this to the secret.
+    shell_word: String,
+}
+
 impl S3 {
     /// Reads or creates the key, and checks which ports are free. The directory of the cluster must exist.
     ///
@@ -66,7 +79,10 @@ impl S3 {
         tls: Option<Arc<TlsFiles>>,
         encryption_keys: Option<Arc<OperatorKeys>>,
     ) -> Result<Self, Failure> {
-        let key = root_key::kept_in(&layout.root().join(KEY_FILE))?;
+        let file = layout.root().join(KEY_FILE);
+        let key = root_key::kept_in(&file)?;
+        // The printed path must also work in a terminal with another working directory.
+        let key_file = root_key::of_environment()?.is_none().then(|| std::path::absolute(&file).unwrap_or(file));
         // Another program that uses such a port does not keep the cluster from starting: earlier releases did not need
         // it.
         let (addresses, taken) = layout.s3_addresses().partition(|address| TcpListener::bind(address).is_ok());
@@ -76,6 +92,8 @@ impl S3 {
         };
         Ok(Self {
             key,
+            key_file,
+            first_api: layout.api_addresses().next(),
             addresses,
             taken,
             console,
@@ -124,25 +142,44 @@ impl S3 {
             let scheme = if self.tls.is_some() { "https" } else { "http" };
             let urls: Vec<String> = self.addresses.iter().map(|address| format!("{scheme}://{address}")).collect();
             let id = self.key.access_key();
-            let secret = self.key.secret().expose();
+            let Secret { description, shell_word } = self.secret();
             let region = &self.region;
-            let in_quotes = secret.replace('\'', r"'\''");
             // Writing to a string cannot fail.
             let _written = write!(
                 text,
-                "S3 endpoints  {}\nregion        {region}\naccess key    {id}\nsecret key    {secret}\n\n\
+                "S3 endpoints  {}\nregion        {region}\naccess key    {id}\nsecret key    {description}\n\n\
                  With S3 clients:\n  \
                  export AWS_ENDPOINT_URL={scheme}://{first} AWS_REGION={region} AWS_DEFAULT_REGION={region}\n  \
-                 export AWS_ACCESS_KEY_ID={id} AWS_SECRET_ACCESS_KEY='{in_quotes}'\n  \
+                 export AWS_ACCESS_KEY_ID={id} AWS_SECRET_ACCESS_KEY={shell_word}\n  \
                  aws s3 ls s3://objects\n  \
                  rclone lsf ':s3,provider=Other,env_auth,endpoint=\"{scheme}://{first}\":objects'\n  \
                  restic -r s3:{scheme}://{first}/objects/restic init\n\n",
                 urls.join("  "),
             );
         }
+        if let Some(api) = self.first_api {
+            let _written = write!(text, "With the `lode` commands:\n  export LODE_SERVER={api}");
+            if let Some(file) = &self.key_file {
+                let _written = write!(text, " LODE_KEY_FILE={}", shell_quote(&file.to_string_lossy()));
+            }
+            text += "\n\n";
+        }
         for address in &self.taken {
             let _written = write!(text, "Note: port {} is in use, so S3 is not served there.\n\n", address.port());
         }
         text
+    }
+
+    /// Only a secret that `lode dev` has generated is shown, because a given one may also open another store.
+    fn secret(&self) -> Secret {
+        let [_, variable] = root_key::LINES;
+        match &self.key_file {
+            None => Secret { description: format!("in {variable}"), shell_word: format!("\"${variable}\"") },
+            Some(_) if may_print_secrets() => {
+                let secret = self.key.secret().expose();
+                Secret { description: secret.to_owned(), shell_word: shell_quote(secret) }
+            }
+            Some(file) => Secret { description: format!("in {}", file.display()), shell_word: secret_in_file(file) },
+        }
     }
 }

@@ -25,7 +25,7 @@ use crate::startup::log::{LogFormat, LogLevel};
 /// Stop the cluster with Ctrl-C.
 ///
 /// The root key comes from the environment variables LODE_ROOT_KEY and LODE_ROOT_SECRET. If they are not set, the first start
-/// generates one and saves it in that directory.
+/// generates one and saves it in that directory. Only a generated secret is printed, and only to a terminal.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct DevArgs {

@@ -10,8 +10,11 @@ use lode_tests::server::{LIMIT, OneMachine};
 
 use super::{assert_holds, assert_says, fill, filled, printed};
 
-fn shown(store: &OneMachine, variable: &str) -> Option<String> {
-    store.printed().split_whitespace().find_map(|word| Some(word.strip_prefix(variable)?.strip_prefix('=')?.to_owned()))
+/// The ID and the secret in the file with the generated root key.
+fn generated_key(store: &OneMachine) -> (String, String) {
+    let file = fs::read_to_string(store.folders[0].join("lode.sys/root.key")).expect("a root key is stored");
+    let value = |name: &str| file.lines().find_map(|line| line.strip_prefix(name)).expect("it has the line").to_owned();
+    (value("LODE_ROOT_KEY="), value("LODE_ROOT_SECRET="))
 }
 
 #[test]
@@ -25,8 +28,7 @@ fn a_root_key_is_made_once_and_goes_when_another_is_given() {
         &[&format!("API:       http://{}", store.s3), "free for objects", "but not the loss of a disk"],
     );
     assert_says(&store.log(), &["keeps one copy"]);
-    store.key =
-        shown(&store, "AWS_ACCESS_KEY_ID").zip(shown(&store, "AWS_SECRET_ACCESS_KEY")).expect("the key is shown");
+    store.key = generated_key(&store);
     let _ = store.send("PUT", "/photos", "").expect(200);
     fill(&store, 0..2);
     for secret in ["root.key", "disk.json", "catalog/catalog.db"] {
@@ -51,7 +53,7 @@ fn a_root_key_is_made_once_and_goes_when_another_is_given() {
 
     store.variables.clear();
     store.start();
-    assert!(shown(&store, "AWS_SECRET_ACCESS_KEY").is_some_and(|secret| secret != made.1));
+    assert_ne!(generated_key(&store).1, made.1);
 }
 
 #[test]
