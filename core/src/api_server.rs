@@ -24,6 +24,7 @@ mod delete;
 mod disks;
 #[doc(hidden)]
 pub mod drain_check;
+mod exposure;
 mod findings;
 mod gate;
 mod get;
@@ -62,6 +63,7 @@ use self::context::Context;
 pub use self::counters::ApiCounters;
 use self::deferred::{Deferred, Generation, WaitingWrites};
 use self::delete::Delete;
+pub use self::exposure::Exposure;
 pub use self::findings::{ShardShortfall, Shortfall, Survival, Unhealthy};
 use self::gate::Gate;
 pub use self::gate::Strangers;
@@ -98,6 +100,7 @@ pub struct ApiServer {
     config: ApiConfig,
     ids: OperationIds,
     gate: Gate,
+    exposure: Exposure,
     twins: Twins,
     membership: Membership,
     disks: KnownDisks,
@@ -132,6 +135,7 @@ impl ApiServer {
         Ok(Self {
             ids: OperationIds::new(incarnation),
             gate: Gate::new(config.max_direct_asks),
+            exposure: Exposure::default(),
             membership: Membership::new(config.timing.expiry(), config.max_members),
             disks: KnownDisks::new(),
             own_disks: None,

@@ -57,7 +57,7 @@ use crate::cluster::cluster_key::ClusterGuard;
 use crate::cluster::config::{ConfigError, DataConfig};
 use crate::cluster::heartbeat::HeartbeatSender;
 use crate::cluster::inventory::CommittedBlob;
-use crate::cluster::wire::{DiskOwner, Whereabouts};
+use crate::cluster::wire::{DiskOwner, Openness, Whereabouts};
 use crate::http::refusal::Refusal;
 use crate::http::select::{ObjectHead, Selection};
 use crate::object::BlobId;
@@ -82,6 +82,7 @@ pub struct DataServer {
     lost_bytes: u64,
     whereabouts: Option<Whereabouts>,
     guard: Option<ClusterGuard>,
+    openness: Openness,
     /// How many heartbeats were sealed with the cluster key. Each gets a number of its own, on the bus and over HTTP.
     sealed: Cell<u64>,
     /// Questions that were ignored because their senders do not know the cluster key.
@@ -167,6 +168,7 @@ impl DataServer {
             lost_bytes: 0,
             whereabouts: None,
             guard: None,
+            openness: Openness::Untold,
             sealed: Cell::new(0),
             questions_of_strangers: 0,
             holdings: Holdings::new(&address, incarnation, config.max_lookups),

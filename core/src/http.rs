@@ -6,6 +6,7 @@
 pub mod conditions;
 pub mod content_range;
 pub mod digest;
+pub mod loopback;
 #[doc(hidden)]
 pub mod proxy;
 pub mod range;

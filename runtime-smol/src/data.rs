@@ -4,6 +4,7 @@
 //! This floor may use those up to `node`.
 
 mod advertised;
+mod audience;
 mod auth;
 mod background_jobs;
 mod batches;
@@ -32,6 +33,7 @@ use lode_core::redundancy::placement::hardware::HardwareName;
 use smol::{Async, Executor};
 
 use self::advertised::Advertised;
+use self::audience::Audience;
 use self::auth::Auth;
 pub use self::disks::{DISKS_TARGET, DiskBay, DiskWatch, Disks, DisksBuilder};
 pub use self::hardware::disk as disk_of;
@@ -90,6 +92,7 @@ pub struct DataServerBuilder {
     tls: Option<ServerTls>,
     trust: Option<Trust>,
     owner: DiskOwner,
+    audience: Audience,
     config: DataConfig,
     limits: Limits,
     executor: Arc<Executor<'static>>,
@@ -119,10 +122,25 @@ impl DataServerBuilder {
         self
     }
 
-    /// The cluster key. By default there is none, and everybody who can reach the server may use it.
+    /// The cluster key. By default there is none: everybody who can reach the server may use it, and the store's status says so.
     #[must_use]
     pub fn cluster_key(mut self, credentials: Credentials) -> Self {
         self.credentials = Some(credentials);
+        self
+    }
+
+    /// Refuses the blobs of a catalog, so that only API servers without a catalog use this server.
+    #[must_use]
+    pub const fn without_catalogs(mut self) -> Self {
+        self.audience = Audience::WithoutCatalogs;
+        self
+    }
+
+    /// For a server on the loopback interface that is open to its machine on purpose. It refuses requests for
+    /// [other hosts](lode_core::http::loopback), and the store's status does not report it as open.
+    #[must_use]
+    pub const fn local_only(mut self) -> Self {
+        self.audience = Audience::Local;
         self
     }
 
@@ -207,6 +225,7 @@ impl DataServerBuilder {
             machine: self.machine,
             disk: self.disk,
             auth,
+            audience: self.audience,
             client,
             config: self.config,
             owner: self.owner,
@@ -243,6 +262,7 @@ impl DataServer {
             tls: None,
             trust: None,
             owner: DiskOwner::Untold,
+            audience: Audience::Cluster,
             config: DataConfig::default(),
             limits: Limits::default(),
             executor: Arc::new(Executor::new()),
@@ -254,6 +274,16 @@ impl DataServer {
     #[must_use]
     pub const fn local_address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// Whether a store with a catalog has used the directory. Blocks while it reads the directory.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn belongs_to_catalog(&self) -> Result<bool, StartError> {
+        let store = &self.engine.own.store;
+        // The disks of `lode dev` and of earlier releases have blobs, but no owner.
+        Ok(store.owner().is_some() || !smol::block_on(store.inventory(None, 1))?.blobs.is_empty())
     }
 
     /// Returns a handle that tells if the server fails an assertion while it runs.

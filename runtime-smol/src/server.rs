@@ -4,6 +4,7 @@
 
 pub(crate) mod all_in_one;
 pub(crate) mod api;
+mod closed;
 pub(crate) mod data;
 pub(crate) mod dev;
 mod exports;

@@ -15,6 +15,8 @@ SETTINGS = "Lode: a process for each server, its defaults, catalog in SQLite, Ra
 
 RABBITMQ = "/usr/lib/rabbitmq/bin"
 PORT = 7400
+# The measurements of the HTTP API send no access key.
+OPEN = {"LODE_ALLOW_UNAUTHENTICATED": "on"}
 S3_PORT = 7600
 SYNCED = "the object, its folder"
 
@@ -44,11 +46,11 @@ def _cluster(folder: Path, lode: Path, broker: "Broker", name: str, data: list[s
     for number, address in enumerate(data):
         root = folder / f"lode-{name}-{number}"
         command = [lode, "data", "--listen", f"{address}:{PORT}", "--root", root, "--bus", bus]
-        processes.append(Process(root.name, command, folder))
+        processes.append(Process(root.name, command, folder, OPEN))
     catalog = f"sqlite:{folder}/lode-{name}.db"
     command = [lode, "api", "--listen", f"{api}:{PORT}", "--bus", bus, "--catalog", catalog, "--copies", copies]
     key = {"LODE_ROOT_KEY": S3_KEY["AWS_ACCESS_KEY_ID"], "LODE_ROOT_SECRET": S3_KEY["AWS_SECRET_ACCESS_KEY"]}
-    processes.append(Process(f"lode-{name}-api", [*command, "--s3", f"{api}:{S3_PORT}"], folder, key))
+    processes.append(Process(f"lode-{name}-api", [*command, "--s3", f"{api}:{S3_PORT}"], folder, key | OPEN))
     _wait_until_known(processes[-1], f"http://{api}:{PORT}", len(data))
     return processes
 

@@ -22,19 +22,21 @@ WATCH_PROGRESS = """() => {
     new MutationObserver(look).observe(document.body, { subtree: true, attributes: true, childList: true });
 }"""
 
+CLUSTER_KEY = {"LODE_CLUSTER_KEY": "07" * 32}
+
 
 class Cluster(Browsing):
     def start_data(self, machine, disk):
         address = f"127.0.0.1:{free_port()}"
         options = ["--listen", address, "--root", "data", "--bus", os.environ["LODE_TEST_BUS"], "--machine", machine, "--disk", disk]
-        data = self.own(Process(LODE, "data", *options))
+        data = self.own(Process(LODE, "data", *options, variables=CLUSTER_KEY))
         data.address = address
         return data
 
-    def start_api(self, folder):
+    def start_api(self, folder, *more):
         plain = free_port()
         options = ["--listen", f"127.0.0.1:{plain}", "--bus", os.environ["LODE_TEST_BUS"], "--catalog", "sqlite:catalog.db"]
-        server = self.own(Server("api", *options, "--repair-rate", "400KiB", s3_option="--s3", folder=folder))
+        server = self.own(Server("api", *options, "--repair-rate", "400KiB", *more, s3_option="--s3", folder=folder, variables=CLUSTER_KEY))
         server.plain = plain
         return server.ready()
 
@@ -96,7 +98,7 @@ class Cluster(Browsing):
         self.assertEqual({len(self.server.read("photos", str(number))) for number in range(80)}, {1 << 16})
 
         # The session works at another API server, but not at its open plain interface, where stored pages can run.
-        other, session = self.start_api(folder), self.server.session(ROOT)
+        other, session = self.start_api(folder, "--allow-unauthenticated"), self.server.session(ROOT)
         self.assertEqual(other.send("GET", "/console/s3?/photos/7", session).status, 200)
         self.assertEqual(other.send("GET", "/cluster").status, 401)
         self.assertEqual(other.send("GET", "/cluster", port=other.plain).status, 200)

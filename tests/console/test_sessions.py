@@ -275,7 +275,7 @@ class Sessions(Browsing):
         port = free_port() + 4000
         dev = self.own(Process(LODE, "dev", "--api", "1", "--data", "3", "--port-base", port))
         until("it is ready", lambda: "\nready\n" in dev.log.read_text())
-        self.log_in(url=re.search(r"console +(\S+)", dev.log.read_text())[1].replace("127.0.0.1", HOST))
+        self.log_in(url=re.search(r"console +(\S+)", dev.log.read_text())[1])
         self.sees_health("All 3 disks work")
 
     @unittest.skipUnless(os.environ.get("LODE_TEST_ALL"), "it waits for two servers to become idle")

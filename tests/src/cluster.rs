@@ -8,7 +8,7 @@ use crate::base::claim::Claim;
 use crate::base::scratch::Scratch;
 use crate::base::wait;
 use crate::http::{self, Request};
-use crate::lode::Server;
+use crate::lode::{Access, Server, with_root};
 
 /// A running cluster. Dropping it kills its processes and removes its folders.
 #[derive(Debug)]
@@ -19,6 +19,8 @@ pub struct Cluster {
     pub bus: String,
     /// The cluster's own addresses, also for further servers.
     pub claim: Claim,
+    /// This applies to the servers that are added from now on.
+    pub access: Access,
     folder: Scratch,
 }
 
@@ -40,7 +42,13 @@ impl Cluster {
     #[must_use]
     pub fn empty(bus: &str) -> Self {
         let (claim, folder) = (Claim::new(), Scratch::new());
-        Self { apis: Vec::new(), datas: Vec::new(), bus: bus.to_owned(), claim, folder }
+        Self { apis: Vec::new(), datas: Vec::new(), bus: bus.to_owned(), claim, access: Access::Open, folder }
+    }
+
+    /// A cluster without servers, which starts them with their default access control.
+    #[must_use]
+    pub fn with_defaults(bus: &str) -> Self {
+        Self { access: Access::Default, ..Self::empty(bus) }
     }
 
     /// Starts another API server, without a catalog.
@@ -51,7 +59,7 @@ impl Cluster {
     /// Starts another API server with more arguments, which must include its catalog.
     pub fn add_api_with(&mut self, more: &[String]) {
         let address = self.claim.api_address(index(self.apis.len()));
-        self.apis.push(Server::api(address, &self.bus, self.folder.path(), more));
+        self.apis.push(Server::start("api", address, &self.bus, self.folder.path(), more, self.access));
     }
 
     /// The `--catalog` argument for an SQLite catalog in the cluster's folder.
@@ -69,7 +77,8 @@ impl Cluster {
     /// Starts another data server with its data in `root` and with more arguments.
     pub fn add_data_in(&mut self, root: &Path, more: &[String]) {
         let address = self.claim.data_address(index(self.datas.len()));
-        self.datas.push(Server::data(address, &self.bus, root, self.folder.path(), more));
+        let more = with_root(root, more);
+        self.datas.push(Server::start("data", address, &self.bus, self.folder.path(), &more, self.access));
     }
 
     /// The folder in which data server `index` stores its objects by default.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 /// Default time limit for a whole exchange.
 pub const DEFAULT_LIMIT: Duration = Duration::from_secs(30);
 /// The `Host` header of every request.
-pub(crate) const HOST: &str = "lode.test";
+pub(crate) const HOST: &str = "localhost";
 const MAX_HEAD_BYTES: usize = 64 * 1024;
 const PIECE_BYTES: usize = 64 * 1024;
 

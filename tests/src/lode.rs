@@ -13,6 +13,9 @@ use crate::http::{self, Reply, Request};
 /// A server that stops may still derive the key for its copy of the settings. That takes long on a busy machine.
 const STOP_LIMIT: Duration = Duration::from_secs(90);
 
+/// The variable that lets `lode api` and `lode data` start without keys, and its value.
+pub const ALLOW_UNAUTHENTICATED: (&str, &str) = ("LODE_ALLOW_UNAUTHENTICATED", "on");
+
 /// The path of the binary: `LODE_BIN` if it is set, else the one that cargo built next to the running test.
 ///
 /// # Panics
@@ -79,6 +82,11 @@ pub fn metric(server: SocketAddr, prefix: &str) -> u64 {
     metrics.lines().filter(|line| line.starts_with(prefix)).map(value).sum()
 }
 
+/// The arguments of a data server with this directory.
+pub(crate) fn with_root(root: &Path, more: &[String]) -> Vec<String> {
+    [&["--root".to_owned(), root.display().to_string()], more].concat()
+}
+
 /// A server that is running, or that can be restarted with the same settings after it was killed or stopped.
 #[derive(Debug)]
 pub struct Server {
@@ -86,29 +94,46 @@ pub struct Server {
     pub address: SocketAddr,
     name: String,
     arguments: Vec<String>,
+    access: Access,
     logs: PathBuf,
     process: Option<Process>,
 }
 
+/// Whether a separate server may start without its keys.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Access {
+    /// As without any option.
+    Default,
+    /// With [`ALLOW_UNAUTHENTICATED`], for tests that are about something else.
+    Open,
+}
+
 impl Server {
-    /// Starts an API server. `more` must include its catalog.
+    /// Starts an API server that needs no access key. `more` must include its catalog.
     #[must_use]
     pub fn api(address: SocketAddr, bus: &str, logs: &Path, more: &[String]) -> Self {
-        let arguments = vec!["api".into(), "--listen".into(), address.to_string(), "--bus".into(), bus.into()];
-        Self::start("api", address, [arguments, more.to_vec()].concat(), logs)
+        Self::start("api", address, bus, logs, more, Access::Open)
     }
 
-    /// Starts a data server that stores its objects in `root`.
+    /// Starts a data server that stores its objects in `root`, and needs no cluster key unless `more` has one.
     #[must_use]
     pub fn data(address: SocketAddr, bus: &str, root: &Path, logs: &Path, more: &[String]) -> Self {
-        let mut arguments = vec!["data".into(), "--listen".into(), address.to_string(), "--bus".into(), bus.into()];
-        arguments.extend(["--root".into(), root.display().to_string()]);
-        Self::start("data", address, [arguments, more.to_vec()].concat(), logs)
+        Self::start("data", address, bus, logs, &with_root(root, more), Access::Open)
     }
 
-    fn start(role: &str, address: SocketAddr, arguments: Vec<String>, logs: &Path) -> Self {
+    /// Starts `lode api` or `lode data`, depending on `role`.
+    pub(crate) fn start(
+        role: &str,
+        address: SocketAddr,
+        bus: &str,
+        logs: &Path,
+        more: &[String],
+        access: Access,
+    ) -> Self {
         let name = format!("{role}-{}", address.ip());
-        let mut server = Self { address, name, arguments, logs: logs.to_owned(), process: None };
+        let mut arguments = vec![role.into(), "--listen".into(), address.to_string(), "--bus".into(), bus.into()];
+        arguments.extend_from_slice(more);
+        let mut server = Self { address, name, arguments, access, logs: logs.to_owned(), process: None };
         server.start_again();
         server
     }
@@ -126,6 +151,9 @@ impl Server {
     pub fn start_again(&mut self) {
         let mut command = command();
         command.args(&self.arguments).args(["--log-format", "json"]);
+        if self.access == Access::Open {
+            command.envs([ALLOW_UNAUTHENTICATED]);
+        }
         self.process = Some(Process::start(&self.name, &command, &self.logs));
     }
 

@@ -186,7 +186,7 @@ class Upgrade(unittest.TestCase):
         self.check(machines)
 
     def test_separate_servers(self) -> None:
-        variables = self.cluster_variables()
+        variables = self.cluster_variables() | {"LODE_CLUSTER_KEY": random.randbytes(32).hex()}
         data_servers = [self.data_server(variables) for _ in range(6)]
         api_servers = [self.api_server(variables) for _ in range(2)]
         start(data_servers + api_servers, PREVIOUS)

@@ -3,6 +3,7 @@
 //! | the sender                                   | is a member                                                  |
 //! |----------------------------------------------|--------------------------------------------------------------|
 //! | was forgotten, and its disk still fails      | no                                                           |
+//! | takes no blobs of a catalog                  | only if this server has no catalog                           |
 //! | has no owner                                 | once it has taken our claim; at once if it cannot be claimed |
 //! | has [another owner](super::upkeep::ownership) | only while nothing is written                                |
 //!
@@ -12,6 +13,7 @@
 use alloc::collections::BTreeSet;
 
 use super::ApiServer;
+use super::exposure::Exposure;
 use super::gate::Strangers;
 use super::joining::Joining;
 use super::messages::ApiEffect;
@@ -21,7 +23,7 @@ use crate::base::machine::Effects;
 use crate::base::time::Instant;
 use crate::cluster::bus::BusMessage;
 use crate::cluster::cluster_key::ClusterGuard;
-use crate::cluster::wire::{DiskFault, DiskOwner, Heartbeat, OwnerId, Warnings};
+use crate::cluster::wire::{DiskFault, DiskOwner, Heartbeat, Openness, OwnerId, Warnings};
 
 impl ApiServer {
     /// Says whether this server's machine belongs to the store. By default it does.
@@ -55,6 +57,11 @@ impl ApiServer {
     ) -> bool {
         let is_new = self.membership.member(server).is_none();
         if is_new && self.membership.is_forgotten(server) && DiskFault::told_by(heartbeat).is_some() {
+            return false;
+        }
+        if self.upkeep.is_some() && Openness::told_by(heartbeat) == Openness::WithoutCatalogs {
+            self.gate.note_stranger(now, server);
+            self.dismiss(now, server, effects);
             return false;
         }
         let Some(upkeep) = self.upkeep.as_deref_mut() else { return true };
@@ -145,6 +152,11 @@ impl ApiServer {
         self.locate_queries.set_guard(guard.clone());
         self.gate.set_guard(guard);
         self
+    }
+
+    /// What the [verdict](Self::verdict) reports about this server's own access control. The driver keeps it up to date.
+    pub const fn exposure_mut(&mut self) -> &mut Exposure {
+        &mut self.exposure
     }
 
     /// The messages that were ignored because their senders do not know the cluster key. `None` if the server does not

@@ -148,6 +148,11 @@ impl Gate {
         &self.strangers
     }
 
+    /// Remembers a data server that cannot join for lack of a cluster key, although this server requires none.
+    pub(super) fn note_stranger(&mut self, now: Instant, server: &ServerAddress) {
+        self.strangers.note(now, server);
+    }
+
     /// Judges a heartbeat. `parsed` is its content.
     pub(super) fn judge(&mut self, now: Instant, heartbeat: &BusMessage, parsed: &Heartbeat, claim: &Claim) -> Verdict {
         let Some(guard) = self.guard.as_ref().filter(|guard| guard.is_strict()) else { return Verdict::Use };

@@ -4,6 +4,7 @@
 //! causes. What merely follows from one, such as too few disks for a code while one has failed, is left out: its remedy would
 //! mislead.
 
+mod access;
 mod catalog;
 mod disks;
 mod history;
@@ -150,6 +151,7 @@ causes! {
     ClockSkew "clock_skew" "The clock of an API server differs from that of the catalog."
     NoSynchronousStandby "no_synchronous_standby" "A failover of PostgreSQL could lose acknowledged writes."
     SecondPrimary "second_primary" "Two servers of PostgreSQL are primaries."
+    Open "open" "Clients without an access key, or servers without the cluster key, can use the store."
 }
 
 /// One thing that is wrong. Its texts are whole sentences, with commands in backticks.
@@ -186,6 +188,7 @@ impl ApiServer {
         judge.root_secret();
         judge.api_servers();
         judge.disks();
+        judge.access();
         judge.bus();
         judge.objects();
         judge.targets();

@@ -17,6 +17,7 @@
 //! | `lode-dead-bytes` | heartbeat | what compaction has yet to give back, decimal; missing if there is nothing |
 //! | `lode-kept-free-bytes` | heartbeat | the free space that no object may take, decimal; missing from earlier releases |
 //! | `lode-disk` | heartbeat | `stuck` or `broken` if the sender's disk is ([`DiskFault`]); otherwise missing |
+//! | `lode-open` | heartbeat | `yes` or `without-catalogs` if the sender needs no cluster key ([`Openness`]); may be missing |
 //! | `lode-software` | heartbeat | the sender's [`SoftwareVersion`] |
 //! | `lode-negative-answers` | query | `yes` if the sender understands negative answers; otherwise `no` or missing |
 //! | `lode-wants-heartbeats` | hello | `yes`: asks every data server for a heartbeat, and locates nothing |
@@ -38,6 +39,7 @@ mod header;
 mod heartbeat;
 mod hello;
 mod locate;
+mod openness;
 mod owner;
 pub mod seal;
 mod text;
@@ -48,6 +50,7 @@ pub use error::WireError;
 pub use heartbeat::{DiskFault, Heartbeat, HeartbeatDetails, SoftwareVersion};
 pub use hello::Hello;
 pub use locate::{Answerer, Echo, Held, LocateAnswer, LocateQuery, ReceivedQuery};
+pub use openness::Openness;
 #[doc(hidden)]
 pub use owner::{DiskOwner, OwnerId};
 pub use text::{MAX_TEXT_BYTES, TextError, decode_text, encode_text};

@@ -11,7 +11,7 @@ use crate::base::time::Instant;
 use crate::cluster::bus::{BusCommand, BusEvent, BusMessage};
 use crate::cluster::cluster_key::ClusterGuard;
 use crate::cluster::wire::seal::Sealed;
-use crate::cluster::wire::{Heartbeat, HeartbeatDetails, Hello, OwnerId, Warnings, Whereabouts};
+use crate::cluster::wire::{Heartbeat, HeartbeatDetails, Hello, Openness, OwnerId, Warnings, Whereabouts};
 use crate::redundancy::placement::hardware::Hardware;
 
 impl DataServer {
@@ -21,6 +21,17 @@ impl DataServer {
     pub fn guarded(mut self, guard: ClusterGuard) -> Self {
         self.holdings.set_guard(guard.clone());
         self.guard = Some(guard);
+        self
+    }
+
+    /// Sets what heartbeats say about clients without the cluster key. A server that takes no blobs of a catalog also ignores the
+    /// claims of stores.
+    #[must_use]
+    pub const fn with_openness(mut self, openness: Openness) -> Self {
+        self.openness = openness;
+        if matches!(openness, Openness::WithoutCatalogs) {
+            self.takes_claims = false;
+        }
         self
     }
 
@@ -62,9 +73,14 @@ impl DataServer {
         Heartbeat::tell_dead_bytes(&mut message, self.dead_bytes);
         Heartbeat::tell_kept_free(&mut message, self.config.kept_free_bytes());
         self.owner.tell(&mut message);
-        let (rotten_blobs, lacks_bus) = (self.rotten_blobs(), self.measures_at.is_some());
-        Warnings { rotten_blobs, lost_bytes: self.lost_bytes, lacks_inodes: self.lacks_inodes, lacks_bus }
-            .tell(&mut message);
+        let warnings = Warnings {
+            rotten_blobs: self.rotten_blobs(),
+            lost_bytes: self.lost_bytes,
+            lacks_inodes: self.lacks_inodes,
+            lacks_bus: self.measures_at.is_some(),
+            openness: self.openness,
+        };
+        warnings.tell(&mut message);
         if let Some(hardware) = &self.hardware {
             hardware.tell(&mut message);
         }

@@ -52,6 +52,8 @@ pub(super) struct Auth {
     pub(super) service: Service,
     /// Whether a key is required whatever the catalog says.
     pub(super) is_key_required: bool,
+    /// See [`local_only`](super::ApiServerBuilder::local_only).
+    pub(super) is_local_only: bool,
 }
 
 /// A request that may go on.
@@ -95,15 +97,20 @@ impl Admitted {
 impl Auth {
     /// `root` is the key that the server was started with. `is_key_required` makes it require a key whatever the catalog
     /// says.
-    pub(super) fn new(engine: Arc<Engine<Node>>, root: Option<RootKey>, is_key_required: bool) -> Self {
+    pub(super) fn new(
+        engine: Arc<Engine<Node>>,
+        root: Option<RootKey>,
+        is_key_required: bool,
+        is_local_only: bool,
+    ) -> Self {
         let mut settings = Settings::default();
         settings.root = root.map(RootKey::into_key);
         settings.is_key_required = is_key_required;
-        Self { service: host::service(&engine, settings), engine, is_key_required }
+        Self { service: host::service(&engine, settings), engine, is_key_required, is_local_only }
     }
 
-    /// Asks the catalog again and again whether a key is required. Warns whenever the interface becomes open to other
-    /// machines. Never returns.
+    /// Asks the catalog again and again whether a key is required. Keeps the store's status up to date, and warns
+    /// whenever the interface becomes open to other machines. Never returns.
     pub(super) async fn watch(&self, address: SocketAddr) {
         if self.engine.own.catalog.is_none() {
             return std::future::pending().await;
@@ -111,7 +118,7 @@ impl Auth {
         let (is_local, mut was_open) = (address.ip().to_canonical().is_loopback(), false);
         loop {
             let is_known = self.service.is_key_required().await.is_ok();
-            let is_open = matches!(self.service.key_rule(), KeyRule::Open | KeyRule::Doubtful);
+            let is_open = self.report_if_open();
             if !std::mem::replace(&mut was_open, is_open) && is_open && !is_local {
                 tracing::warn!(
                     %address,
@@ -123,6 +130,13 @@ impl Auth {
             let has_answered = is_known && self.service.objects_policy_can_deny().is_some();
             Timer::after(if has_answered { PERIOD } else { FIRST_PERIOD }).await;
         }
+    }
+
+    /// Returns whether the catalog's setting leaves the interface open, and tells that to the store's status.
+    fn report_if_open(&self) -> bool {
+        let is_open = matches!(self.service.key_rule(), KeyRule::Open | KeyRule::Doubtful);
+        self.engine.driver.note(|machine| machine.exposure_mut().is_open_to_clients = is_open && !self.is_local_only);
+        is_open
     }
 
     /// Decides about a request. `is_console` says whether it has come to the address of the console.
@@ -196,8 +210,8 @@ impl Auth {
             return Reply::misunderstood(&error);
         }
         if self.is_key_required && !is_required {
-            let message =
-                "this server always requires an access key, because it runs as `lode server` or with --require-key";
+            let message = "this server always requires an access key: only `lode api` with --allow-unauthenticated, and without \
+                 --require-key, can be opened";
             return Reply::error(StatusCode::Conflict, "key_always_required", message);
         }
         let value = is_required.then(|| "required".parse()).transpose();
@@ -208,6 +222,7 @@ impl Auth {
         let answered = ask(&self.engine, VersionOperation::ask_catalog(what)).await;
         if answered == ApiResponse::Version(VersionResponse::Catalog(Answer::Done.into())) {
             self.service.note_key_rule(is_required);
+            self.report_if_open();
             tracing::info!(is_required, "the HTTP API's access key requirement was changed");
         }
         reply_of(answered)

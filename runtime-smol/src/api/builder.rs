@@ -57,6 +57,7 @@ pub struct ApiServerBuilder {
     checks_in: bool,
     siblings: Vec<SocketAddr>,
     is_key_required: bool,
+    is_local_only: bool,
     audit: Option<Arc<AuditLog>>,
     proxies: TrustedProxies,
     encryption: Option<Arc<OperatorKeys>>,
@@ -102,6 +103,7 @@ impl ApiServer {
             checks_in: false,
             siblings: Vec::new(),
             is_key_required: false,
+            is_local_only: false,
             audit: None,
             proxies: TrustedProxies::default(),
             encryption: None,
@@ -279,6 +281,14 @@ impl ApiServerBuilder {
     #[must_use]
     pub const fn require_key(mut self) -> Self {
         self.is_key_required = true;
+        self
+    }
+
+    /// For a server on the loopback interface that is open to its machine on purpose. Its HTTP API and console refuse requests for
+    /// [other hosts](lode_core::http::loopback), and the store's status does not report it as open.
+    #[must_use]
+    pub const fn local_only(mut self) -> Self {
+        self.is_local_only = true;
         self
     }
 

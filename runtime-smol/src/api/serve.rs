@@ -45,6 +45,11 @@ pub(super) struct Service {
 impl Handler for Service {
     async fn handle(&self, mut exchange: Exchange) {
         exchange.note_proxies(&self.engine.own.proxies);
+        if self.auth.is_local_only
+            && let Some(reply) = request::refuse_other_host(&exchange)
+        {
+            return request::respond(exchange, reply).await;
+        }
         let offer = Offer::new(self.engine.own.catalog.is_some(), self.console.is_some());
         let routed = Routed::find(exchange.method().as_ref(), exchange.target().as_bytes(), offer);
         // S3 has rules of its own, and asks for a key even if this interface requires none.

@@ -11,6 +11,7 @@ use lode_core::data_server::DataServer as Machine;
 use lode_core::data_server::messages::{BlobInfo, DataEffect, DataInput, DiskFailure};
 use lode_core::data_server::scrub::SCRUB_PAGE;
 
+use super::audience::Audience;
 use super::auth::Auth;
 use super::background_jobs::BackgroundJobs;
 use super::batches::Batches;
@@ -27,6 +28,7 @@ pub(super) struct Node {
     pub(super) saved_owner: SavedOwner,
     /// `None` without a cluster key.
     pub(super) auth: Option<Auth>,
+    pub(super) audience: Audience,
 }
 
 impl Kind for Node {

@@ -11,6 +11,7 @@ use lode_core::data_server::DataServer as Machine;
 use lode_core::redundancy::placement::hardware::{Hardware, HardwareName};
 use smol::Executor;
 
+use super::audience::Audience;
 use super::auth::Auth;
 use super::background_jobs::BackgroundJobs;
 use super::batches::Batches;
@@ -35,6 +36,7 @@ pub(super) struct Opening {
     pub(super) disk: Option<HardwareName>,
     /// `None` without a cluster key.
     pub(super) auth: Option<Auth>,
+    pub(super) audience: Audience,
     /// For fetching copies from other data servers, if this one may.
     pub(super) client: Option<HttpClient>,
     pub(super) config: DataConfig,
@@ -92,6 +94,7 @@ impl Opening {
         if let Some(auth) = &self.auth {
             machine = machine.guarded(auth.guard().clone());
         }
+        machine = machine.with_openness(self.audience.openness(self.auth.as_ref()));
         let saved = store.owner().filter(|_| self.owner != DiskOwner::Untold);
         machine = machine.owned_by(saved.map_or(self.owner, DiskOwner::Store));
         if self.awaits_owner {
@@ -99,7 +102,14 @@ impl Opening {
         }
         let background_jobs =
             BackgroundJobs::start().map_err(|error| StoreError::from_io(Doing::Opening, &self.root, &error))?;
-        let node = Node { store, background_jobs, batches, saved_owner: SavedOwner::new(saved), auth: self.auth };
+        let node = Node {
+            store,
+            background_jobs,
+            batches,
+            saved_owner: SavedOwner::new(saved),
+            auth: self.auth,
+            audience: self.audience,
+        };
         Ok(Engine::new(machine, node, executor, bus))
     }
 }

@@ -51,6 +51,9 @@ impl Handler for Service {
         if let Some(reply) = self.engine.own.auth.as_ref().and_then(|auth| auth.answer(&mut exchange)) {
             return request::respond(exchange, reply).await;
         }
+        if let Some(reply) = self.engine.own.audience.refusal(&exchange) {
+            return request::respond(exchange, reply).await;
+        }
         if let Some(reply) = self.engine.refuse_other_store(&exchange) {
             return request::respond(exchange, reply).await;
         }

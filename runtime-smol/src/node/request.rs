@@ -3,6 +3,7 @@
 use http_types::{Method, StatusCode};
 use lode_core::http::conditions::Conditions;
 use lode_core::http::digest::RequestedDigests;
+use lode_core::http::loopback::is_loopback_host;
 use lode_core::http::range::ByteRange;
 use lode_core::http::select::{Content, Selection};
 use lode_core::routes::parameters::not_of_the_object;
@@ -12,6 +13,16 @@ use crate::node::metrics::{Figures, Format};
 use crate::node::reply;
 use crate::node::reply::{Misunderstood, Reply};
 use crate::node::served::NOT_READY;
+
+/// The response of a server for local programs to a request that was [addressed to another host](lode_core::http::loopback).
+/// `None` if the request may go on. Browsers always send the header.
+pub(crate) fn refuse_other_host(exchange: &Exchange) -> Option<Reply> {
+    if exchange.header("host").is_none_or(is_loopback_host) {
+        return None;
+    }
+    let message = "this server is only for programs on its own machine: call it as localhost or 127.0.0.1";
+    Some(Reply::error(StatusCode::Forbidden, "other_host", message))
+}
 
 /// What a request does with an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

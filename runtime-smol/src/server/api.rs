@@ -12,12 +12,15 @@ use lode_smol::base::machine::Machine;
 use lode_smol::catalog::{Catalog, CatalogUrl};
 use lode_smol::tls::ServerTls;
 
+use super::closed;
 use super::shared::{console_endpoint, open_audit_log, upkeep_config, website_endpoint};
 use crate::startup::args::{ApiArgs, Interfaces, S3Args};
 use crate::startup::environment::Environment;
 use crate::startup::failure::Failure;
 use crate::startup::open_catalog::copies;
-use crate::startup::serve::{Process, listen, rabbit, resolve, start_failed, warn_if_open, warn_of_low_rates};
+use crate::startup::serve::{
+    Process, is_loopback, listen, rabbit, resolve, start_failed, warn_if_open, warn_of_low_rates,
+};
 use crate::startup::{cluster_key, encryption_key, open_catalog, providers, root_key, secret_file, targets, tls};
 
 /// There is no default catalog, because a cluster cannot change its kind of catalog later.
@@ -49,7 +52,10 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
         .providers(providers)
         .targets(targets::logged(&Target::from_variables(Environment::of_process().iter())))
         .default_undo(args.s3.undo.default_undo);
-    if args.require_key {
+    let has_catalog = *catalog != CatalogUrl::None;
+    let is_closed_by_default = has_catalog && !args.unauthenticated.is_allowed;
+    // This does not depend on the catalog's setting, which a restore or a fresh start would remove.
+    if args.require_key || is_closed_by_default {
         server = server.require_key();
     }
     let mut has_root_key = s3.is_some();
@@ -67,11 +73,16 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     }
     let console_address =
         args.console_address.as_ref().map(|address| resolve(address, "--console-address")).transpose()?;
+    // The console's address always requires an access key.
+    let is_open = !has_catalog && !args.require_key && console_address != Some(address);
+    if is_open && !is_loopback(address.ip()) && !args.unauthenticated.is_allowed {
+        return Err(closed::api_server_beyond_loopback(address));
+    }
     if let Some(address) = console_address {
         server = with_console(server, args, address, tls.as_ref());
     }
     if let Some(address) = &args.website_address {
-        if *catalog == CatalogUrl::None {
+        if !has_catalog {
             return Err(Failure::Usage("--website-address needs a catalog, but --catalog is none".to_owned()));
         }
         server = server.website(website_endpoint(resolve(address, "--website-address")?, tls.clone()));
@@ -98,9 +109,16 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     if let Some(audit) = &audit {
         server = server.audit_log(Arc::clone(audit));
     }
+    let needs_stored_requirement = is_closed_by_default && !has_root_key && !args.require_key;
+    if needs_stored_requirement {
+        closed::check_catalog_exists(catalog)?;
+    }
     // A PostgreSQL server that cannot be reached yet is no error. `opened.beside` below keeps trying while the server runs.
     let opened = open_catalog::open_or_await(catalog)?;
     if let Some(catalog) = &opened.catalog {
+        if needs_stored_requirement {
+            closed::check_catalog_requires_key(&**catalog).inspect_err(|_| catalog.close())?;
+        }
         server = server.catalog(Arc::clone(catalog)).check_in();
     }
     if args.require_key && !has_root_key {
@@ -119,7 +137,7 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     if args.s3.tls.is_given() && !has_further_address(args) && !http_api_has_tls {
         tracing::warn!("the certificate of --tls-cert is not used: add --tls-interfaces all for the HTTP API");
     }
-    if *catalog == CatalogUrl::None && !args.require_key {
+    if is_open {
         // With a catalog, the server says this itself, unless the catalog says that a key is required.
         warn_if_open(server.local_address(), "--require-key");
     }

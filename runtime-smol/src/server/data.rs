@@ -8,10 +8,13 @@ use lode_core::cluster::wire::DiskOwner;
 use lode_smol::base::machine::Machine;
 use lode_smol::data::DataServer;
 
+use super::closed;
 use super::shared::scrub_period;
 use crate::startup::args::DataArgs;
 use crate::startup::failure::Failure;
-use crate::startup::serve::{Process, listen, rabbit, required, start_failed, warn_if_open, warn_of_low_rates};
+use crate::startup::serve::{
+    Process, is_loopback, listen, rabbit, required, start_failed, warn_if_open, warn_of_low_rates,
+};
 use crate::startup::{cluster_key, tls};
 
 /// Runs the server until a signal stops it.
@@ -22,6 +25,10 @@ pub(crate) fn run(args: &DataArgs) -> Result<(), Failure> {
     let advertised = advertised_address(args, address)?;
     let config = config(args)?;
     let credentials = cluster_key::of_server(&args.cluster_key)?;
+    let is_without_catalogs = credentials.is_none() && !args.unauthenticated.is_allowed;
+    if is_without_catalogs && !is_loopback(address.ip()) {
+        return Err(closed::data_server_beyond_loopback(address));
+    }
     let tls = args.tls.read()?;
     let Process { workers, shutdown } = Process::prepare(args.log, args.threads.threads)?;
     let mut server = DataServer::builder(address, root.clone(), bus)
@@ -30,6 +37,9 @@ pub(crate) fn run(args: &DataArgs) -> Result<(), Failure> {
         .workers(workers)
         // A disk without an owner goes to the first store that claims it.
         .owner(DiskOwner::Nobody);
+    if is_without_catalogs {
+        server = server.without_catalogs();
+    }
     if let Some(advertised) = advertised {
         server = server.advertise(advertised);
     }
@@ -49,7 +59,16 @@ pub(crate) fn run(args: &DataArgs) -> Result<(), Failure> {
         server = server.trust(trust.clone());
     }
     let server = server.build().map_err(start_failed)?;
+    if is_without_catalogs && server.belongs_to_catalog().map_err(start_failed)? {
+        return Err(closed::directory_of_catalog(&root));
+    }
     tracing::info!(address = %server.local_address(), root = %root.display(), bus = %url, "starting a data server");
+    if is_without_catalogs {
+        tracing::info!(
+            "without a cluster key, this server works only with API servers that have --catalog none: for a store with a \
+             catalog, create one with `lode cluster-key`, and pass it with --cluster-key"
+        );
+    }
     warn_of_low_rates(None, args.scrub_rate);
     cluster_key::log(&args.cluster_key, credentials.as_ref());
     tls::log(tls.as_ref(), args.tls.key());

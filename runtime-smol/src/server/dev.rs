@@ -4,6 +4,7 @@ mod cluster;
 mod layout;
 mod s3;
 
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use lode_core::cluster::config::{ApiConfig, UpkeepConfig};
@@ -14,11 +15,11 @@ use self::cluster::{Cluster, ClusterSettings};
 use self::layout::Layout;
 use self::s3::S3;
 use super::shared::open_audit_log;
-use crate::startup::args::{DevArgs, LogArgs};
+use crate::startup::args::{DevArgs, LogArgs, PortAddress};
 use crate::startup::failure::Failure;
 use crate::startup::open_catalog::copies;
 use crate::startup::output::print;
-use crate::startup::serve::{Process, rabbit, resolve};
+use crate::startup::serve::{Process, is_loopback, rabbit, resolve};
 use crate::startup::{encryption_key, open_catalog};
 
 /// Runs the cluster until a signal stops it.
@@ -30,6 +31,7 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
     let log = LogArgs { log_level: args.log_level, log_format: args.log_format };
     let upkeep = Some(UpkeepConfig::default().with_lifecycle_day(*args.lifecycle_day));
     let config = ApiConfig { copies: copies(args.copies)?, upkeep, ..ApiConfig::default() };
+    let website_address = args.website_address.as_ref().map(loopback_website_address).transpose()?;
     let process = Process::prepare(log, args.threads.threads)?;
     let layout = Layout::new(args);
     // The introduction has notes on what an earlier run has left, so it is made before this run creates any files.
@@ -44,8 +46,7 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
         Some(_) => Some(S3::prepare(&layout, args, tls, encryption_keys)?),
         None => None,
     };
-    if let Some(address) = &args.website_address {
-        let address = resolve(address, "--website-address")?;
+    if let Some(address) = website_address {
         let Some(s3) = &mut s3 else {
             return Err(Failure::Usage("--website-address needs a catalog, but --catalog is none".to_owned()));
         };
@@ -78,6 +79,21 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
         audit.flush();
     }
     result
+}
+
+/// Anybody can change this store and its websites without a key, so it listens only on loopback.
+fn loopback_website_address(given: &PortAddress) -> Result<SocketAddr, Failure> {
+    let address = match given {
+        PortAddress::Everywhere(port) => (Ipv4Addr::LOCALHOST, *port).into(),
+        PortAddress::At(_) => resolve(given, "--website-address")?,
+    };
+    if !is_loopback(address.ip()) {
+        return Err(Failure::Usage(format!(
+            "`lode dev` listens only on loopback: write --website-address :{}, or use `lode server` to serve other machines",
+            address.port()
+        )));
+    }
+    Ok(address)
 }
 
 /// Opens the catalog that all API servers share. The root directory holds the default catalog and the root key, so it is

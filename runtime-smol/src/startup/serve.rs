@@ -109,7 +109,7 @@ pub(crate) fn start_failed(error: StartError) -> Failure {
     }
 }
 
-fn is_loopback(address: IpAddr) -> bool {
+pub(crate) fn is_loopback(address: IpAddr) -> bool {
     address.to_canonical().is_loopback()
 }
 

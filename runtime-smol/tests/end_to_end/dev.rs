@@ -4,7 +4,7 @@ use lode_tests::base::claim::Claim;
 use lode_tests::base::scratch::Scratch;
 use lode_tests::base::{content, wait};
 use lode_tests::dev::Dev;
-use lode_tests::http;
+use lode_tests::http::{self, Connection};
 
 #[test]
 fn a_put_through_one_api_server_is_read_through_the_other_as_soon_as_it_is_ready() {
@@ -15,6 +15,19 @@ fn a_put_through_one_api_server_is_read_through_the_other_as_soon_as_it_is_ready
     let said = dev.process.stdout();
     for address in dev.apis.iter().chain(&dev.datas) {
         assert!(said.contains(&address.to_string()), "{address} is not among what it prints:\n{said}");
+    }
+}
+
+#[test]
+fn its_open_ports_refuse_requests_for_other_hosts() {
+    let (claim, folder) = (Claim::new(), Scratch::new());
+    let dev = Dev::start(&claim, &folder.join("root"), folder.path());
+    for (server, target) in [(dev.apis[1], "/objects/"), (dev.datas[0], "/heartbeat")] {
+        for (host, status) in [("localhost:1", 200), ("rebound.example:1", 403)] {
+            let mut connection = Connection::open(server, wait::LIMIT).unwrap();
+            connection.send(format!("GET {target} HTTP/1.1\r\nHost: {host}\r\n\r\n").as_bytes()).unwrap();
+            assert_eq!(connection.read_head().unwrap().status, status, "{host} {target}");
+        }
     }
 }
 

@@ -188,7 +188,9 @@ fn a_data_server_need_not_own_its_folder() {
     let mut command = Command::new("setpriv");
     command.args(["--reuid", "65534", "--regid", "65534", "--clear-groups", "--pdeathsig", "KILL"]);
     command.args(["--inh-caps", "+dac_override", "--ambient-caps", "+dac_override", "--"]).arg(lode::binary());
-    command.args(["data", "--listen", &data.to_string(), "--bus", &bus, "--root"]).arg(&root);
+    command
+        .args(["data", "--listen", &data.to_string(), "--bus", &bus, "--allow-unauthenticated", "--root"])
+        .arg(&root);
     let logs = Scratch::new();
     let stranger = Process::start("data", &command, logs.path());
     let is_stored = || http::put(api, "/objects/small", b"small").status() == 200;

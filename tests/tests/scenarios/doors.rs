@@ -29,7 +29,7 @@ use lode_tests::peers::curl::Curl;
 use self::table::{DATA, PLAIN, S3};
 
 /// What the HTTP client of the tests sends as `Host`.
-const HOST: &str = "lode.test";
+const HOST: &str = "localhost";
 
 /// How long it may take until an API server knows of a change.
 const KNOWN: Duration = wait::BEFORE_TIMEOUTS;

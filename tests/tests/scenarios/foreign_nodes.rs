@@ -54,7 +54,7 @@ fn texts(seen: &[Seen]) -> Vec<String> {
 #[test]
 #[ignore = "needs RabbitMQ and Python"]
 fn our_api_server_works_with_the_seeds_data_servers() {
-    let mut cluster = Cluster::empty(&Broker::shared().vhost());
+    let mut cluster = Cluster::with_defaults(&Broker::shared().vhost());
     let mut seeds: Vec<SeedNode> =
         (0..2).map(|index| SeedNode::data(cluster.claim.data_address(index), &cluster.bus)).collect();
     cluster.add_api();
@@ -98,7 +98,7 @@ fn our_api_server_works_with_the_seeds_data_servers() {
 #[ignore = "needs RabbitMQ and Python"]
 fn a_slow_broker_does_not_make_an_object_at_the_seed_missing() {
     let broker = Broker::start();
-    let mut cluster = Cluster::empty(&broker.url());
+    let mut cluster = Cluster::with_defaults(&broker.url());
     let seed = SeedNode::data(cluster.claim.data_address(0), &cluster.bus);
     cluster.add_api();
     cluster::wait_until_known(cluster.apis[0].address, &[seed.address]);
@@ -121,7 +121,7 @@ fn a_slow_broker_does_not_make_an_object_at_the_seed_missing() {
 #[test]
 #[ignore = "needs RabbitMQ and Python"]
 fn the_seeds_api_server_works_with_our_data_servers() {
-    let mut cluster = Cluster::empty(&Broker::shared().vhost());
+    let mut cluster = Cluster::with_defaults(&Broker::shared().vhost());
     let mut seed = SeedNode::api(cluster.claim.api_address(0), &cluster.bus);
     (0..2).for_each(|_| cluster.add_data());
     let ours: Vec<String> = cluster.datas.iter().map(|data| quoted(data.address)).collect();
@@ -204,7 +204,7 @@ struct Mixed {
 
 impl Mixed {
     fn start() -> Self {
-        let mut cluster = Cluster::empty(&Broker::shared().vhost());
+        let mut cluster = Cluster::with_defaults(&Broker::shared().vhost());
         cluster.add_data();
         cluster.add_api();
         let seed_data = SeedNode::data(cluster.claim.data_address(10), &cluster.bus);

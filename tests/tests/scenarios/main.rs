@@ -16,6 +16,7 @@ mod bus;
 mod catalog;
 mod catalog_postgres;
 mod cli;
+mod closed;
 mod cluster_key;
 mod console;
 mod copies;

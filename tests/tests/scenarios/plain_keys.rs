@@ -468,7 +468,7 @@ fn a_server_that_others_can_reach_says_what_closes_it() {
     for (name, catalog, advice) in [("with", &*database, "`lode key require on`"), ("without", "none", "--require-key")]
     {
         let mut command = lode::command();
-        command.args(["api", "--listen", "0.0.0.0:0", "--bus", &bus, "--catalog", catalog]);
+        command.args(["api", "--listen", "0.0.0.0:0", "--bus", &bus, "--catalog", catalog, "--allow-unauthenticated"]);
         let server = Process::start(name, &command, folder.path());
         wait::until_true(KNOWN, "the log has the warning", || {
             server.stderr().lines().any(|line| line.contains("anyone who can reach") && line.contains(advice))

@@ -53,6 +53,7 @@ impl Store {
         command.args(["api", "--copies", "1", "--bus", &self.cluster.bus, "--catalog", &self.url()]);
         command.args(["--listen", &self.address.to_string(), "--s3", &self.s3_address().to_string()]);
         command.arg("--s3-key-file").arg(self.folder.join("key")).envs(self.environment.clone());
+        command.envs([lode::ALLOW_UNAUTHENTICATED]);
         self.api = Some(Process::start("api", &command, self.folder.path()));
         wait::until_true(wait::LIMIT, "the API server answers", || self.plain(NOBODY, "GET /healthz").status == 200);
     }

@@ -3,6 +3,7 @@
 use alloc::string::ToString as _;
 
 use super::header;
+use super::openness::Openness;
 use crate::cluster::bus::BusMessage;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -14,6 +15,7 @@ pub(crate) struct Warnings {
     pub(crate) lacks_inodes: bool,
     /// The sender has no connection to the bus, so this heartbeat was fetched over HTTP.
     pub(crate) lacks_bus: bool,
+    pub(crate) openness: Openness,
 }
 
 impl Warnings {
@@ -25,10 +27,12 @@ impl Warnings {
             lost_bytes: header::number(heartbeat, header::LOST_BYTES).ok().flatten().unwrap_or(0),
             lacks_inodes: says(header::LACKS_INODES),
             lacks_bus: says(header::LACKS_BUS),
+            openness: Openness::told_by(heartbeat),
         }
     }
 
     pub(crate) fn tell(self, heartbeat: &mut BusMessage) {
+        self.openness.tell(heartbeat);
         if self.rotten_blobs > 0 {
             header::set(heartbeat, header::ROTTEN_BLOBS, self.rotten_blobs.to_string());
         }

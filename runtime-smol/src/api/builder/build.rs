@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
-use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::joining::Joining;
 use lode_core::api_server::shared_settings::{OwnSettings, S3Settings};
+use lode_core::api_server::{ApiServer as Machine, Exposure};
 use lode_core::catalog::roster::SharedSettings;
 use lode_core::cluster::config::ApiConfig;
 use lode_core::redundancy::erasure::MAX_SHARDS;
@@ -86,6 +86,18 @@ impl ApiServerBuilder {
             client = client.proving(credentials);
         }
 
+        // The console's address always requires an access key.
+        let is_key_required = self.is_key_required || listeners.is_shared_with_console();
+        if !self.is_local_only {
+            let has_catalog = self.catalog.is_some();
+            let is_loopback = listeners.address.ip().to_canonical().is_loopback();
+            *machine.exposure_mut() = Exposure {
+                // With a catalog, this depends on a setting there, which `Auth` watches.
+                is_open_to_clients: !has_catalog && !is_key_required && !is_loopback,
+                is_open_to_data_servers: has_catalog && machine.strangers().is_none(),
+            };
+        }
+
         let node = Node {
             // The receivers of events may call this URL, so it never comes from a client's `Host` header.
             own_url: listeners.s3_url().unwrap_or_default(),
@@ -128,9 +140,7 @@ impl ApiServerBuilder {
             weak_engine.upgrade()?.driver.look(|machine, _| machine.expected_owner(server))
         });
 
-        // The console's address always requires an access key.
-        let is_key_required = self.is_key_required || listeners.is_shared_with_console();
-        let auth = Arc::new(Auth::new(Arc::clone(&engine), root.clone(), is_key_required));
+        let auth = Arc::new(Auth::new(Arc::clone(&engine), root.clone(), is_key_required, self.is_local_only));
         let unlisted = if listeners.s3.is_none() { unlisted_endpoint(listeners.address, root) } else { None };
         Ok(ApiServer {
             engine,
@@ -168,7 +178,10 @@ impl ApiServerBuilder {
             targets: &self.targets,
             s3,
         };
-        settings.publish()
+        let mut shared = settings.publish();
+        // The status of a closed server must not look healthy while another one is open.
+        shared.values.insert("option --allow-unauthenticated".into(), (!self.is_key_required).to_string());
+        shared
     }
 }
 

@@ -31,8 +31,8 @@ pub(super) async fn run(args: &StartAfreshArgs, output: Output) -> Result<(), Fa
             "{url} is used from now on; API servers accept requests within seconds\n\
              The objects of other catalogs stay on the data servers, and `lode catalog recover` still finds them\n\
              New objects go to all data servers on the bus, including those of other stores\n\
-             The new catalog has none of the earlier access keys and settings: run `lode key require on` to require \
-             an access key for the HTTP API\n"
+             The new catalog has none of the earlier access keys and settings, so only the root key works. Servers with \
+             --allow-unauthenticated are open until you run `lode key require on`\n"
         )
     } else {
         format!("{url} is in use already: nothing was changed\n")

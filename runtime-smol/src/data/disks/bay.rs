@@ -17,6 +17,7 @@ use super::DisksBuilder;
 use super::front::Front;
 use crate::base::shutdown::{Shutdown, ShutdownTrigger};
 use crate::base::workers::Workers;
+use crate::data::audience::Audience;
 use crate::data::auth::Auth;
 use crate::data::batches::pulling_client;
 use crate::data::local::LocalDisks;
@@ -130,6 +131,7 @@ impl DiskBay {
             machine: self.settings.machine.clone(),
             disk: None,
             auth: Some(Auth::of_disks(self.settings.credentials.clone(), id.into())),
+            audience: Audience::Cluster,
             client: pulling_client(
                 Some(&self.settings.credentials),
                 self.settings.tls.is_some(),

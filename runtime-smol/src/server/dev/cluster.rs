@@ -59,7 +59,8 @@ impl Cluster {
         let mut data_servers = Vec::new();
         for place in layout.data_servers() {
             let server = DataServer::builder(place.address, place.root, Arc::clone(&settings.bus))
-                .workers(Arc::clone(&settings.workers));
+                .workers(Arc::clone(&settings.workers))
+                .local_only();
             data_servers.push(server.build().map_err(explain_start_error)?);
         }
         Ok(Self { api_servers, data_servers })
@@ -104,6 +105,7 @@ fn build_api_servers(layout: &Layout, settings: &ClusterSettings<'_>) -> Result<
     for address in layout.api_addresses() {
         let mut server = ApiServer::builder(address, Arc::clone(&settings.bus))
             .config(settings.config.clone())
+            .local_only()
             .siblings(layout.api_addresses().filter(|other| *other != address).collect())
             .workers(Arc::clone(&settings.workers))
             .trusted_proxies(settings.proxies.clone())

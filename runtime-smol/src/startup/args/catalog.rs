@@ -61,7 +61,7 @@ pub(crate) enum CatalogAction {
     /// abandon the lost catalog, or if two clusters share their data servers. Nothing is deleted, and API servers can keep
     /// running.
     ///
-    /// The empty catalog has no access keys or settings: its HTTP API is open until you run `lode key require on`. To get the
+    /// The empty catalog has no access keys or settings, and lacks a former `lode key require on`. To get the
     /// objects of a lost catalog back, use `lode catalog recover`.
     StartAfresh(StartAfreshArgs),
     /// Let this store use the disks of all other stores on its bus

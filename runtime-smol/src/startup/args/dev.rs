@@ -24,6 +24,8 @@ use crate::startup::log::{LogFormat, LogLevel};
 /// cluster accepts objects. Objects are kept in the directory given with --root and are available again after the next start.
 /// Stop the cluster with Ctrl-C.
 ///
+/// The HTTP API and the data servers need no key. They answer only requests for localhost or a loopback address.
+///
 /// The root key comes from the environment variables LODE_ROOT_KEY and LODE_ROOT_SECRET. If they are not set, the first start
 /// generates one and saves it in that directory. Only a generated secret is printed, and only to a terminal.
 #[derive(Debug, Args)]
@@ -45,7 +47,7 @@ pub(crate) struct DevArgs {
     #[arg(long, value_name = "P", default_value_t = 7400, value_parser = clap::value_parser!(u16).range(0..=65335))]
     pub(crate) port_base: u16,
 
-    /// Address for static websites [default: disabled]
+    /// Loopback address for static websites [default: disabled]
     ///
     /// The request's host name selects the bucket, and only public objects are served: see `lode bucket set`. It uses HTTPS if
     /// there is a certificate.

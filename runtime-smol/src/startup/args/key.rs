@@ -12,8 +12,8 @@ use crate::startup::exit::EXIT_STATUS_HELP;
 /// Manage access keys
 ///
 /// Access keys are stored in the catalog and work on all API servers, in addition to the root key. Each may read, write or
-/// both, in all buckets or in some. The S3 API and `lode server` require an access key. The HTTP API of `lode api` and `lode
-/// dev` requires one after `lode key require on`.
+/// both, in all buckets or in some. Only the HTTP API of `lode dev`, and of `lode api` with --allow-unauthenticated, needs no
+/// access key, until you run `lode key require on`.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct KeyArgs {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytesize::ByteSize;
 use clap::Args;
+use clap::builder::BoolishValueParser;
 use humantime::Duration;
 use lode_core::base::address::ServerAddress;
 use lode_core::redundancy::placement::hardware::HardwareName;
@@ -34,22 +35,27 @@ use crate::startup::log::{LogFormat, LogLevel};
 ///
 /// Any number of API servers can share a message bus. If the bus or PostgreSQL cannot be reached, the server logs this,
 /// keeps trying, and serves what it can. Requests that need the database get 503 until it is back.
+///
+/// With a catalog, the server needs a root key in LODE_ROOT_KEY and LODE_ROOT_SECRET, and its data servers need a cluster key.
 #[derive(Debug, Args)]
 #[command(after_help = API_EXAMPLES, after_long_help = format!("{API_EXAMPLES}\n{API_ANSWERS}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct ApiArgs {
     /// Address on which to serve clients. Required
     ///
-    /// 0.0.0.0:7401 listens on every interface. By default, everybody who can reach the address can read, write and delete
-    /// every object: `lode key require on` makes all API servers ask for an access key. The S3 API (--s3) always does.
+    /// 0.0.0.0:7401 listens on every interface. With a catalog, clients need an access key. With --catalog none they need
+    /// none, so any address but a loopback address needs --require-key or --allow-unauthenticated.
     #[arg(long, value_name = "HOST:PORT", env = "LISTEN_ADDRESS")]
     pub(crate) listen: Option<ListenAddress>,
 
     /// Always require an access key on this address
     ///
-    /// Unlike `lode key require on`, this also applies if the catalog is empty, rebuilt or restored. Set LODE_ROOT_KEY and
-    /// LODE_ROOT_SECRET to an access key that always works. With --catalog none, it is the only access key.
+    /// This is the default with a catalog, where the option lets a server start without a root key. With --catalog none, set
+    /// LODE_ROOT_KEY and LODE_ROOT_SECRET to the only access key.
     #[arg(long)]
     pub(crate) require_key: bool,
+
+    #[command(flatten)]
+    pub(crate) unauthenticated: UnauthenticatedArgs,
 
     /// Address for the web console [default: disabled]
     ///
@@ -96,7 +102,7 @@ pub(crate) struct ApiArgs {
     /// Number of copies of each object [default: 3, or one on each data server if there are fewer]
     ///
     /// A PUT succeeds when more than half of the copies are on disk. If there are too few data servers for that, it is
-    /// refused. Without a catalog there is always one copy.
+    /// refused. Without this option, one of two data servers is enough. Without a catalog there is always one copy.
     #[arg(long, value_name = "N", help_heading = None)]
     pub(crate) copies: Option<usize>,
 
@@ -176,9 +182,12 @@ pub(crate) struct DataArgs {
     /// Address on which to serve API servers. Required
     ///
     /// API servers must be able to reach this address, unless you give another one with --advertise. Without a cluster
-    /// key, everybody who can reach the address can read, write and delete every object.
+    /// key, it must be a loopback address, and the server works only with API servers that have --catalog none.
     #[arg(long, value_name = "HOST:PORT", env = "LISTEN_ADDRESS")]
     pub(crate) listen: Option<ListenAddress>,
+
+    #[command(flatten)]
+    pub(crate) unauthenticated: UnauthenticatedArgs,
 
     /// Address at which API servers reach this server [default: the value of --listen]
     ///
@@ -378,6 +387,17 @@ impl TlsArgs {
     }
 }
 
+#[derive(Debug, Clone, Copy, Args)]
+pub(crate) struct UnauthenticatedArgs {
+    /// Start without a key, and let everybody who can reach --listen read, change and delete all objects
+    ///
+    /// `lode status` then reports that the store is open. An API server still requires an access key with --require-key or after
+    /// `lode key require on`, and a data server still requires a cluster key that it was given.
+    #[arg(long = "allow-unauthenticated", env = "LODE_ALLOW_UNAUTHENTICATED", value_parser = BoolishValueParser::new())]
+    #[arg(help_heading = None)]
+    pub(crate) is_allowed: bool,
+}
+
 #[derive(Debug, Args)]
 pub(crate) struct BusArgs {
     /// RabbitMQ broker: amqp://user:password@host:port/vhost, or amqps://… for TLS. Required
@@ -439,10 +459,9 @@ const API_EXAMPLES: &str = "\
 Durations are written as 250ms, 5s, 1m; sizes as 4096, 64KiB, 1MiB, 10GB.
 
 Examples:
-  lode api --listen 127.0.0.1:7401 --bus amqp://broker --catalog sqlite:/var/lib/lode/catalog.db
-  lode api --listen 127.0.0.1:7401 --bus amqp://guest:guest@127.0.0.1:5672 --catalog none
-  LISTEN_ADDRESS=10.0.0.1:7401 RABBITMQ_SERVER=amqp://broker LODE_CATALOG=postgres://lode@db/lode \\
-    lode api --log-format json
+  export LODE_ROOT_KEY=admin LODE_ROOT_SECRET=… RABBITMQ_SERVER=amqp://broker
+  lode api --listen 10.0.0.1:7401 --cluster-key cluster.key --catalog postgres://lode@db/lode
+  lode api --listen 127.0.0.1:7401 --catalog none
 ";
 
 const API_ANSWERS: &str = "HTTP interface:
@@ -476,7 +495,7 @@ const DATA_EXAMPLES: &str = "\
 Durations are written as 250ms, 5s, 1m; sizes as 4096, 64KiB, 1MiB, 10GB.
 
 Examples:
-  lode data --listen 10.0.0.11:7501 --root /srv/lode --bus amqp://guest:guest@10.0.0.2:5672
+  lode data --listen 10.0.0.11:7501 --root /srv/lode --bus amqp://broker --cluster-key cluster.key
   STORAGE_ROOT=/srv/lode RABBITMQ_SERVER=amqp://broker \\
-    lode data --listen 0.0.0.0:7501 --advertise data-1.example:7501
+    lode data --listen 0.0.0.0:7501 --advertise data-1.example:7501 --cluster-key cluster.key
 ";

@@ -6,7 +6,7 @@ use std::time::Duration;
 use async_io::Timer;
 use lode_core::base::address::ServerAddress;
 use lode_core::cluster::bus::BusEvent;
-use lode_core::cluster::wire::{DiskOwner, Heartbeat, Whereabouts};
+use lode_core::cluster::wire::{DiskOwner, Heartbeat, Openness, Whereabouts};
 use lode_smol::bus::{EventSink, Role};
 use smol::channel::Receiver;
 
@@ -62,8 +62,8 @@ fn heartbeat_senders(events: &Receiver<BusEvent>) -> Result<BTreeSet<ServerAddre
     while let Ok(event) = events.try_recv() {
         let BusEvent::Heartbeat(message) = event else { continue };
         let Ok(heartbeat) = Heartbeat::parse(&message) else { continue };
-        // Servers of the Go implementation send no details, and hold no blobs.
-        if heartbeat.details.is_none() {
+        // Servers of the Go implementation send no details, and hold no blobs. Neither do those that refuse catalogs.
+        if heartbeat.details.is_none() || Openness::told_by(&message) == Openness::WithoutCatalogs {
             continue;
         }
         // A data server that goes by a disk ID also announces its machine's host and port, which is what can be called.
