@@ -21,7 +21,7 @@ class Replication(Browsing):
         self.dialog.get_by_label("Bucket", exact=True).select_option(bucket)
         self.dialog.get_by_label("Deletes on the target").select_option("Nothing")
         self.dialog.get_by_text("More options").click()
-        self.fill({"Target URL": url, "Target's access key": ROOT[0], "Target's secret key": "wrong-secret", "Only this prefix": "in/"})
+        self.fill({"Target URL": url, "Target's access key": ROOT[0], "Target's secret key": "wrong-secret", "Only this folder": "in"})
         self.button("Replicate", self.dialog).click()
         self.sees(url, self.dialog.get_by_role("alert"))
         self.check("replication-add")
@@ -45,7 +45,7 @@ class Replication(Browsing):
 
         self.button(f"Edit {bucket} to {url}").click()
         self.dialog.get_by_text("More options").click()
-        self.fill({"Only this prefix": ""})
+        self.fill({"Only this folder": ""})
         self.check("replication-edit")
         self.button("Save", self.dialog).click()
         self.sees('1 object outside "in/", such as "out/b"', self.dialog)

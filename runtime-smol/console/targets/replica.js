@@ -2,7 +2,7 @@
 
 import { admin } from "../lib/admin.js";
 import { h, name } from "../lib/dom.js";
-import { ask, checkbox, count, dialog, field, input, select } from "../lib/forms.js";
+import { ask, checkbox, count, dialog, field, folderField, input, select } from "../lib/forms.js";
 import { Failure } from "../lib/http.js";
 import { bucketNames } from "../lib/s3.js";
 import { button, notice, toast, withCode } from "../lib/widgets.js";
@@ -131,6 +131,7 @@ function optionFields(rule) {
 /** The options that most rules do not need. @param {Rule} rule */
 function moreOptions({ options, ...rule }) {
   const prefix = input(rule.prefix, { placeholder: "All objects" });
+  const source = folderField("Only this folder", prefix);
   const folder = input(rule.target_prefix, { placeholder: "None" });
   const region = input(options.region ?? "", { placeholder: "Detected" });
   const storageClass = input(rule.storage_class ?? "", { placeholder: "The target's default" });
@@ -148,7 +149,7 @@ function moreOptions({ options, ...rule }) {
     h(
       "div",
       { class: "columns" },
-      field("Only this prefix", prefix),
+      source.shown,
       field("Folder at the target", folder),
       field("Region", region),
       field("Addressing", addressing),
@@ -162,7 +163,7 @@ function moreOptions({ options, ...rule }) {
   );
   /** @returns {Settings} */
   const read = () => ({
-    prefix: prefix.value || null,
+    prefix: source.prefixOf(prefix.value) || null,
     target_prefix: folder.value || null,
     region: region.value.trim() || null,
     addressing: addressing.value,
