@@ -34,7 +34,7 @@ class RefusedEvents(RefusalCase):
             hook.await_keys(["good"])
             await_held(store, 1050)
             self.assertEqual(len({event["key"] for event in failures(store)}), 1050)
-            self.assertEqual(store.lode("target", "drop", "hook", "--all"), "events dropped: 1050\n")
+            self.assertEqual(store.lode("target", "drop", "hook", "--all", "--yes"), "events dropped: 1050\n")
             self.assertEqual(report(store, "hook")["backlog"], 0)
 
     def test_an_outage_or_a_wrong_token_is_not_blamed_on_events(self) -> None:
@@ -78,7 +78,7 @@ class RefusedEvents(RefusalCase):
             write(store, ["poison", "poison"])
             await_held(store, 2)
             hook.poison_status = 503
-            store.lode("target", "drop", "hook", "--all")
+            store.lode("target", "drop", "hook", "--all", "--yes")
             until("it has been sent", lambda store=store: datetime.fromisoformat(failures(store)[0]["retry_at"]) > datetime.now(UTC))
             self.assertEqual(store.lode("target", "drop", "hook", "--all"), "events dropped: 0\n")
             hook.poison_status = 200

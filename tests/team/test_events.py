@@ -63,7 +63,7 @@ class Events(unittest.TestCase):
         store.lode("apply", "export")
         self.assertEqual(s3.get_bucket_notification_configuration(Bucket="data")["QueueConfigurations"], rules)
         set_rules(s3, [])
-        store.lode("target", "remove", "late")
+        store.lode("target", "remove", "late", "--yes")
         self.assertNotIn("late", store.lode("target", "list"))
 
     def test_what_cannot_work_is_refused(self) -> None:

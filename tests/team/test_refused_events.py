@@ -39,6 +39,8 @@ class RefusalCase(DeliveryCase):
         until("the status has advice", lambda: "lode target failures" in " ".join(store.lode("status").split()))
 
         store.lode("target", "drop", "hook", status=2)
+        self.assertIn("Drop 2 refused events?", store.lode("target", "drop", "hook", "--all", status=2))
+        self.assertIn("drops 6 waiting events", store.lode("target", "remove", "hook", status=2))
         self.assertEqual(store.call("POST", "drop-target-failures", name="hook")[0], 400)
         self.assertIn("no refused event", store.lode("target", "drop", "hook", "--key", "data/good", status=3))
         self.assertEqual(store.lode("target", "drop", "hook", "--key", "data/poison-a"), "events dropped: 1\n")

@@ -3,17 +3,20 @@
 use std::num::NonZeroU64;
 
 use http_types::Method;
+use lode_core::catalog::target::TargetId;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::option_change::OptionChange;
 use super::{Admin, FailureCounts, Query, json_body, show_warnings};
+use crate::cli::confirm::confirm;
 use crate::cli::lenient_json::{self, Printable, nested, or_default};
 use crate::cli::table::{Cell, Table};
 use crate::startup::args::{NewTarget, TargetAction, TargetFailures};
 use crate::startup::declared_file::secret_in;
 use crate::startup::failure::Failure;
 use crate::startup::output::{Output, to_json};
+use crate::startup::progress::counted;
 
 #[derive(Serialize)]
 struct AddTarget<'a> {
@@ -57,6 +60,15 @@ struct Target {
     error: Printable,
 }
 
+impl Target {
+    /// Whether this is the target's ARN, its ID, or its name without the kind.
+    fn is_named(&self, name: &str) -> bool {
+        let Some(id) = TargetId::of_arn(self.arn.as_str()) else { return false };
+        let named = TargetId::of_arn(name).or_else(|| TargetId::read(name));
+        named.as_ref() == Some(&id) || id.name_and_kind().0 == name
+    }
+}
+
 /// The warning that a target has missed events.
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -93,8 +105,11 @@ pub(in crate::cli) async fn run(action: &TargetAction, output: Output) -> Result
             let FailureCounts { retried, .. } = lenient_json::read(&response);
             output.done(&format!("events to be retried now: {retried}\n"), &response)
         }
-        TargetAction::Drop { failures, all } => {
+        TargetAction::Drop { failures, all, yes } => {
             let mut query = select_failures(failures);
+            if *all && !yes {
+                confirm_drop(&admin, &query).await?;
+            }
             if *all {
                 query.push(("all", "true"));
             }
@@ -110,7 +125,10 @@ pub(in crate::cli) async fn run(action: &TargetAction, output: Output) -> Result
             admin.call(Method::Post, "clear-target-gap", &[("name", &target.name)], "").await?;
             print_result(&target.name, "no longer has a warning about missed events", output)
         }
-        TargetAction::Remove(target) => {
+        TargetAction::Remove { target, yes } => {
+            if !yes {
+                confirm_removal(&admin, &target.name).await?;
+            }
             admin.call(Method::Delete, "remove-target", &[("name", &target.name)], "").await?;
             print_result(&target.name, "is removed", output)
         }
@@ -132,6 +150,28 @@ async fn add(admin: &Admin, new: &NewTarget, output: Output) -> Result<(), Failu
     show_warnings(&response);
     let Target { arn, .. } = lenient_json::read(&response);
     output.answer(&format!("{arn}\n"), &response)
+}
+
+/// Counts the refused events, and asks if there are any. The events that wait behind them are not dropped.
+async fn confirm_drop(admin: &Admin, query: &Query<'_>) -> Result<(), Failure> {
+    let held = admin.all_failures("target-failures", query).await?.failures;
+    let is_refused = |entry: &Value| lenient_json::read::<FailedEvent>(entry).error.is_some();
+    let refused: u64 = held.iter().map(|entry| u64::from(is_refused(entry))).sum();
+    if refused == 0 {
+        return Ok(());
+    }
+    confirm(&format!("Drop {}? The target will never get them.", counted(refused, "refused event", "refused events")))
+}
+
+/// Asks if events still wait for the target.
+async fn confirm_removal(admin: &Admin, name: &str) -> Result<(), Failure> {
+    let TargetList { targets } = lenient_json::read(&admin.get("targets", &[]).await?);
+    let named = targets.iter().map(lenient_json::read::<Target>).filter(|target| target.is_named(name));
+    let waiting: u64 = named.filter_map(|target| target.backlog.as_u64()).sum();
+    if waiting == 0 {
+        return Ok(());
+    }
+    confirm(&format!("Removing the target drops {}. Continue?", counted(waiting, "waiting event", "waiting events")))
 }
 
 fn print_result(name: &str, result: &str, output: Output) -> Result<(), Failure> {

@@ -37,12 +37,23 @@ pub(crate) enum TargetAction {
         /// Drop the refused events of all objects
         #[arg(long, required_unless_present = "object", conflicts_with = "object")]
         all: bool,
+
+        /// With --all, do not ask for confirmation
+        #[arg(long, short)]
+        yes: bool,
     },
     /// Stop reporting that a target may have missed events
     ClearGap(OneTarget),
     /// Remove a target that no bucket uses, and drop its queued events
     #[command(alias = "delete")]
-    Remove(OneTarget),
+    Remove {
+        #[command(flatten)]
+        target: OneTarget,
+
+        /// Do not ask before queued events are dropped
+        #[arg(long, short)]
+        yes: bool,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -127,7 +138,7 @@ impl TargetAction {
             | Self::Drop { failures: TargetFailures { target, .. }, .. }
             | Self::Test(target)
             | Self::ClearGap(target)
-            | Self::Remove(target) => &target.common,
+            | Self::Remove { target, .. } => &target.common,
         }
     }
 }
