@@ -34,7 +34,6 @@ class Row:
 
 
 TABLE = {
-    "chart_with_absent_certificates": Row("minio server data -S certs/ --address :9000 --console-address :9001", warned=("plain HTTP",)),
     "chart_with_empty_certificates": Row("mkdir -p certs/CAs\nminio server data -S certs", warned=("plain HTTP",)),
     "chart_with_a_secret_of_kubernetes": Row(
         """issue a.test ca; deploy a.test certs/..2027; ln -s ..2027 certs/..data; ln -s ..data/public.crt ..data/private.key certs
@@ -70,7 +69,7 @@ TABLE = {
     "encryption_by_a_file": Row(
         f"printf {KMS_KEY} >key\nMINIO_KMS_SECRET_KEY_FILE=$PWD/key MINIO_KMS_AUTO_ENCRYPTION=true minio server data", is_readable=False
     ),
-    "encryption_only_on_request": Row(f"MINIO_KMS_SECRET_KEY={KMS_KEY} minio server data"),
+    "encryption_only_on_request": Row(f"MINIO_KMS_SECRET_KEY={KMS_KEY} MINIO_KMS_AUTO_ENCRYPTION=off minio server data"),
     "letters": Row("minio server 'sd{a...d}'", disks="sda sdb sdc sdd", is_readable=None),
     "mkdir": Row("mkdir -p data/one data/two/logs/2027\nminio server data", buckets="one two"),
     "nas": Row(

@@ -1,5 +1,6 @@
-//! Finds the TLS certificates of `lode server`, either in two files or in a directory with MinIO's layout.
+//! Finds the TLS certificates of `lode server`, either in two files or in a directory.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -11,8 +12,22 @@ use super::minio::Variables;
 use crate::startup::args::ServerArgs;
 use crate::startup::failure::Failure;
 
-const CERTIFICATE: &str = "public.crt";
-const KEY: &str = "private.key";
+/// What a certificate and its private key are called in a directory.
+#[derive(Clone, Copy)]
+struct FileNames {
+    certificate: &'static str,
+    key: &'static str,
+}
+
+const OF_MINIO: FileNames = FileNames { certificate: "public.crt", key: "private.key" };
+const OF_CERTBOT: FileNames = FileNames { certificate: "fullchain.pem", key: "privkey.pem" };
+const OF_KUBERNETES: FileNames = FileNames { certificate: "tls.crt", key: "tls.key" };
+
+/// If a directory has several pairs, the first counts.
+const KNOWN_NAMES: [FileNames; 3] = [OF_MINIO, OF_CERTBOT, OF_KUBERNETES];
+
+/// The subdirectory with the certificates that the server trusts.
+const CAS: &str = "CAs";
 
 /// Where Bitnami's MinIO image keeps its certificates.
 const BITNAMI_DIR: &str = "/certs";
@@ -26,18 +41,18 @@ pub(super) struct Certificates {
 /// Reads the certificates. Returns `None` if the server is to use plain HTTP.
 ///
 /// # Errors
-/// If the default certificate or its key cannot be used, or only one of them is there.
+/// If the default certificate or its key cannot be used or is missing, unless the directory is only for trusted certificates.
 pub(super) fn find(args: &ServerArgs, minio: &mut Variables) -> Result<Option<Certificates>, Failure> {
     if let Some((certificate, key)) = args.tls.certificate.as_ref().zip(args.tls.key.clone()) {
         return Ok(Some(Certificates { files: TlsFiles::read(certificate, &key).map_err(unusable)?, key }));
     }
     if let Some(dir) = &args.tls.certs_dir {
-        if may_have_certificate(dir) {
+        let is_only_for_trust = names_in(dir).is_none() && dir.join(CAS).is_dir() && subdirectories(dir).is_empty();
+        if !is_only_for_trust {
             return read_directory(dir, minio).map(Some);
         }
         minio.warn(format!(
-            "this server speaks plain HTTP, because {} has no {CERTIFICATE} and {KEY} (--certs-dir): put the default \
-             certificate there, and restart",
+            "this server speaks plain HTTP, because {} has only {CAS} and no certificate (--certs-dir)",
             dir.display()
         ));
     } else if minio.environment.get("MINIO_SCHEME") == Some("https")
@@ -46,7 +61,7 @@ pub(super) fn find(args: &ServerArgs, minio: &mut Variables) -> Result<Option<Ce
         // Bitnami's image turns TLS on with this variable. It is withheld (ignored) for a store of an earlier release.
         return read_directory(BITNAMI_DIR.as_ref(), minio).map(Some);
     } else if let Some(dir) = std::env::home_dir().map(|home| home.join(".minio/certs"))
-        && dir.join(CERTIFICATE).exists()
+        && dir.join(OF_MINIO.certificate).exists()
     {
         minio
             .warn(format!("this server speaks plain HTTP: for MinIO's certificate, add --certs-dir {}", dir.display()));
@@ -56,28 +71,19 @@ pub(super) fn find(args: &ServerArgs, minio: &mut Variables) -> Result<Option<Ce
 
 /// Reads the default certificate from this directory, and further ones from its subdirectories.
 fn read_directory(dir: &Path, minio: &mut Variables) -> Result<Certificates, Failure> {
-    let mut subdirs = Vec::new();
-    for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
-        let name = entry.file_name();
-        // `CAs` holds trusted certificates, and Kubernetes keeps the files of a secret in directories that begin with two dots.
-        let is_reserved = name == "CAs" || name.as_encoded_bytes().starts_with(b"..");
-        let path = entry.path();
-        if !is_reserved && path.is_dir() && may_have_certificate(&path) {
-            subdirs.push(path);
-        }
-    }
-    subdirs.sort();
+    let names = names_in(dir).ok_or_else(|| no_certificate(dir))?;
     let mut others = Vec::new();
-    for subdir in subdirs {
-        match TlsFiles::read(&subdir.join(CERTIFICATE), &subdir.join(KEY)) {
+    for (subdir, names) in subdirectories(dir) {
+        match TlsFiles::read(&subdir.join(names.certificate), &subdir.join(names.key)) {
             Ok(files) => others.push(files),
             Err(error) => minio.warn(format!("the certificate in {} is not served: {error}", subdir.display())),
         }
     }
-    let key = dir.join(KEY);
-    let files = TlsFiles::read_with_others(&dir.join(CERTIFICATE), &key, others).map_err(|error| {
+    let key = dir.join(names.key);
+    let files = TlsFiles::read_with_others(&dir.join(names.certificate), &key, others).map_err(|error| {
         if matches!(&error, TlsError::Unreadable { error, .. } if error.kind() == ErrorKind::NotFound) {
-            Failure::Usage(format!("TLS cannot be used: {error}. The directory needs both {CERTIFICATE} and {KEY}"))
+            let FileNames { certificate, key } = names;
+            Failure::Usage(format!("TLS cannot be used: {error}. The directory needs both {certificate} and {key}"))
         } else {
             unusable(error)
         }
@@ -85,10 +91,38 @@ fn read_directory(dir: &Path, minio: &mut Variables) -> Result<Certificates, Fai
     Ok(Certificates { files, key })
 }
 
-/// Whether the certificate or its key may exist. A broken link or an unreadable directory must not silently turn TLS off.
-fn may_have_certificate(dir: &Path) -> bool {
+/// The subdirectories that have a certificate or a key, in the order of their names.
+fn subdirectories(dir: &Path) -> BTreeMap<PathBuf, FileNames> {
+    let mut subdirs = BTreeMap::new();
+    for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
+        let name = entry.file_name();
+        // Kubernetes keeps the files of a secret in directories that begin with two dots.
+        let is_reserved = name == CAS || name.as_encoded_bytes().starts_with(b"..");
+        let path = entry.path();
+        if !is_reserved
+            && path.is_dir()
+            && let Some(names) = names_in(&path)
+        {
+            subdirs.insert(path, names);
+        }
+    }
+    subdirs
+}
+
+/// The first pair of which a file may exist. A broken link or an unreadable directory must not silently turn TLS off.
+fn names_in(dir: &Path) -> Option<FileNames> {
     let is_absent = |name| fs::symlink_metadata(dir.join(name)).is_err_and(|error| error.kind() == ErrorKind::NotFound);
-    !(is_absent(CERTIFICATE) && is_absent(KEY))
+    KNOWN_NAMES.into_iter().find(|names| !is_absent(names.certificate) || !is_absent(names.key))
+}
+
+fn no_certificate(dir: &Path) -> Failure {
+    let pairs = KNOWN_NAMES.map(|names| format!("{} and {}", names.certificate, names.key)).join(", or ");
+    let problem = if dir.exists() { "has no certificate" } else { "does not exist" };
+    let advice = match subdirectories(dir).keys().next() {
+        Some(subdir) => format!("To use the certificate in {0}, write --certs-dir {0}", subdir.display()),
+        None => "For plain HTTP, leave out --certs-dir".to_owned(),
+    };
+    Failure::Usage(format!("TLS cannot be used: {} {problem}. It needs the files {pairs}. {advice}", dir.display()))
 }
 
 fn unusable(error: TlsError) -> Failure {

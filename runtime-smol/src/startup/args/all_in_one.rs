@@ -187,10 +187,11 @@ pub(crate) struct StoreTlsArgs {
     #[arg(long = "tls-key", value_name = "FILE", requires = "certificate")]
     pub(crate) key: Option<PathBuf>,
 
-    /// Directory with the certificate (public.crt) and private key (private.key), as in MinIO
+    /// Directory with the certificate and private key, as MinIO, certbot or Kubernetes names them
     ///
-    /// Subdirectories with these files serve additional host names. If both files are missing, the server uses plain HTTP.
-    /// The certificates in the subdirectory CAs are trusted for identity providers and event targets.
+    /// The names are public.crt and private.key, fullchain.pem and privkey.pem, or tls.crt and tls.key. Subdirectories with
+    /// such files serve additional host names. The certificates in the subdirectory CAs are trusted for identity providers and
+    /// event targets. With only that subdirectory, the server uses plain HTTP.
     #[arg(long, short = 'S', value_name = "DIR", conflicts_with = "certificate")]
     pub(crate) certs_dir: Option<PathBuf>,
 
@@ -375,7 +376,7 @@ If any of them is set, --cors-origin allows every origin by default. Also suppor
   MINIO_VOLUMES                          data directories, unless the DIR arguments hold a store
   MINIO_CONFIG_ENV_FILE                  a file with MinIO's variables; overrides the environment
   MINIO_KMS_SECRET_KEY=NAME:BASE64       one more encryption key; also with _FILE
-  MINIO_KMS_AUTO_ENCRYPTION=on           encrypt all new objects
+  MINIO_KMS_AUTO_ENCRYPTION=on|off       encrypt all new objects, or only on request
   MINIO_PROMETHEUS_AUTH_TYPE=public      --public-metrics store
   MINIO_BROWSER_REDIRECT=off             do not redirect browsers from --address to the console
 The log lists the MinIO variables and options that are ignored.
