@@ -19,6 +19,7 @@ mod admission;
 mod answer;
 mod archive;
 mod auth;
+mod auto_encryption;
 mod borrowing;
 mod buckets;
 mod catalog_requests;
@@ -37,6 +38,8 @@ mod holders;
 mod host;
 mod identities;
 mod imports;
+mod key_check;
+mod late_encryption;
 mod list;
 mod listed_metadata;
 mod listeners;
@@ -51,6 +54,7 @@ mod objects_bucket;
 mod origins;
 mod parts;
 mod persons;
+mod plain_encryption;
 mod plain_login;
 mod policy;
 mod post;
@@ -133,6 +137,7 @@ pub use self::host::{BoxFuture, Event, Exchange, HeadOf, Host, Note, RequestBody
 #[doc(hidden)]
 pub use self::host::{DiskFacts, Fetch, Fetched, StoreFacts};
 pub use self::messages::{Entrance, Head, Reply, Request, Response};
+pub use self::plain_encryption::{EncryptedVersion, PlainEncryption, PlainError};
 pub use self::policy::{Action, Denial, Permit};
 pub use self::received_body::ReceivedBody;
 #[doc(hidden)]
@@ -252,6 +257,7 @@ pub struct State {
     /// The key under which this server posts its activity for the others.
     activity_key: String,
     censuses: census::Censuses,
+    key_watch: key_check::KeyWatch,
 }
 
 impl State {

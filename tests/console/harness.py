@@ -183,7 +183,7 @@ def shared_server():
     """One `lode server` for all tests that do not disturb it. Each has buckets and keys of its own."""
     folder = scratch()
     (folder / "encryption.key").write_bytes(subprocess.check_output([LODE, "encryption-key"], stderr=subprocess.DEVNULL))
-    options = ["--audit-log", "audit.log", "--encryption-key", "encryption.key"]
+    options = ["--audit-log", "audit.log", "--encryption-key", "encryption.key", "--no-auto-encryption"]
     server = Server("server", "d1", "d2", "d3", "--copies", "3", *options, folder=folder).ready()
     atexit.register(server.kill)
     return server

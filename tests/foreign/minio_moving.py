@@ -177,7 +177,7 @@ class Moving(unittest.TestCase):
         old, new = client(OLD), client(NEW)
         self.fill(old)
         self.assertIn("MinIO", shell(start.replace("/srv/lode", "minio-data"), is_good=False))
-        self.start(start.replace("/srv/lode", "lode-data"), NEW, MINIO_KMS_SECRET_KEY=f"key:{'A' * 43}=")
+        self.start(start.replace("/srv/lode", "lode-data"), NEW, MINIO_KMS_SECRET_KEY=f"key:{'A' * 43}=", MINIO_KMS_AUTO_ENCRYPTION="off")
         (FOLDER / "old.key").write_text(f"MINIO_ROOT_USER='{USER}'\nMINIO_ROOT_PASSWORD='{PASSWORD}'\n")
         command = ["timeout", "120", *follow.split(), "--yes"]
         with subprocess.Popen(command, cwd=FOLDER, env=ENVIRONMENT, stdout=subprocess.PIPE, text=True) as following:

@@ -182,7 +182,9 @@ class Encryption(unittest.TestCase):
                     ]
                     parts = [{"PartNumber": number, "ETag": part["CopyPartResult"]["ETag"]} for number, part in enumerate(parts, 1)]
                     self.s3.complete_multipart_upload(**upload, **new_key, MultipartUpload={"Parts": parts})
-                    self.same(self.other.get_object(**b, **new_key)["Body"].read(), body[7 : (5 << 20) + 7] + body[3:10])
+                    got = self.other.get_object(**b, **new_key)
+                    self.told(got, "operator" if target == "plain" != source else target)
+                    self.same(got["Body"].read(), body[7 : (5 << 20) + 7] + body[3:10])
 
     def test_a_copy_with_the_same_key_moves_no_data(self):
         for how, key in (KINDS["operator"], KINDS["client"]):

@@ -16,12 +16,13 @@ class Encryption(TerminalTest):
         self.server = self.start(step)
         self.retry("lode health --writes")
 
-    def test_encrypt_a_bucket_and_rotate(self):
-        create, start, set_default, check = steps(PAGE, "Encrypt a bucket")
+    def test_encrypt_the_store_and_rotate(self):
+        create, start, turn_on, check, encrypt_older = steps(PAGE, "Encrypt the store")
         self.type(create)
         self.type(create, status=1)
         self.restart(start)
-        self.type(set_default, check)
+        self.type(turn_on, check, encrypt_older)
+        self.type(*steps(PAGE, "Encrypt only some objects"), check)
 
         add, list_uploads, copy, list_needed = steps(PAGE, "Rotate the encryption key")
         self.type(add)

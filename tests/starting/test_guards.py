@@ -40,6 +40,9 @@ class Guards(Stage):
             "mkdir c; touch c/public.crt; minio server data -S c": "public.crt",
             "issue a.test ca; deploy a.test d; rm d/private.key; minio server data -S d": "needs both",
             "mkdir e; ln -s gone e/private.key; minio server data -S e": "needs both",
+            "minio server data -S mistyped": "does not exist",
+            "mkdir g; touch g/cert.pem; minio server data -S g": "has no certificate",
+            "mkdir -p h/CAs; issue a.test ca; deploy a.test h/a.test; minio server data -S h": "--certs-dir h/a.test",
         }.items():
             with self.subTest(script):
                 self.assertIn(part, self.shell(script, status=2))
@@ -94,8 +97,7 @@ class Guards(Stage):
         part = {"PartNumber": 1, "ETag": s3.upload_part(**where, PartNumber=1, Body=CONTENT)["ETag"]}
         s3.complete_multipart_upload(**where, MultipartUpload={"Parts": [part]})
         s3.copy_object(Bucket="probe", Key="copy", CopySource="probe/parts")
-        plain = send("PUT", "/objects/a", CONTENT, url=CONSOLE)
-        self.assertEqual((plain.status, b"s3://objects/" in plain.data), (403, True))
+        self.assertEqual(send("PUT", "/objects/a", CONTENT, url=CONSOLE).status, 200)
         self.restart(f"echo {KMS_KEY} >/run/secrets/kms_master_key\nMINIO_KMS_AUTO_ENCRYPTION=on {own}")
         self.assertEqual([send("GET", f"/probe/{name}").data for name in ("own", "parts", "copy")], [CONTENT] * 3)
         self.store_an_object()

@@ -20,7 +20,7 @@ SIX = "d{1...6}"
 class Accidents(unittest.TestCase):
     def start(self, *words: str) -> None:
         key = subprocess.check_output([LODE, "encryption-key"], text=True).strip()
-        self.store = Store(*words, variables={"LODE_ENCRYPTION_KEY": key})
+        self.store = Store(*words, variables={"LODE_ENCRYPTION_KEY": key, "LODE_NO_AUTO_ENCRYPTION": "on"})
         self.addCleanup(self.store.kill)
         self.s3, self.lode = self.store.s3, self.store.lode
 

@@ -17,6 +17,7 @@ def new_key(command: str) -> str:
 class EncryptingCluster(Cluster):
     def spawn(self) -> None:
         self.variables["LODE_ENCRYPTION_KEY"] = new_key("encryption-key")
+        self.variables["LODE_NO_AUTO_ENCRYPTION"] = "on"
         super().spawn()
 
 

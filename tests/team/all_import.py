@@ -11,7 +11,7 @@ from importing import listing, put_parts, set_versioning
 from mc import Mc, Minio
 from test_import_guarantees import PART, FromAnyStore, ImportCase
 
-KMS = {"MINIO_KMS_SECRET_KEY": f"key:{'A' * 43}="}
+KMS = {"MINIO_KMS_SECRET_KEY": f"key:{'A' * 43}=", "MINIO_KMS_AUTO_ENCRYPTION": "off"}
 
 
 class SecureMinio(Minio):

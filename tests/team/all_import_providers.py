@@ -14,7 +14,7 @@ from mock_wire import Reply, Request, texts
 from replicating import key_file
 from test_import_providers import EQUAL, ProviderCase
 
-KMS = {"MINIO_KMS_SECRET_KEY": f"key:{'A' * 43}="}
+KMS = {"MINIO_KMS_SECRET_KEY": f"key:{'A' * 43}=", "MINIO_KMS_AUTO_ENCRYPTION": "off"}
 
 
 class Sources(ProviderCase):

@@ -9,7 +9,7 @@ from mc import Mc, Minio
 from test_import_settings import Document, Key, MovingCase, for_all, key_of, rights
 from webhook import Webhook
 
-KMS = {"MINIO_KMS_SECRET_KEY": "key:" + base64.b64encode(bytes(range(32))).decode()}
+KMS = {"MINIO_KMS_SECRET_KEY": "key:" + base64.b64encode(bytes(range(32))).decode(), "MINIO_KMS_AUTO_ENCRYPTION": "off"}
 OF_LDAP = {"StringEquals": {"ldap:user": ["eve"]}}
 
 

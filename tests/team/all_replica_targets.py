@@ -38,7 +38,7 @@ class OnPostgres:
     def new_source(cls) -> Store:
         key = key_file()
         key.write_bytes(subprocess.check_output([LODE, "encryption-key"]))
-        return postgres.Cluster(postgres.database(f"targets_{next(NUMBERS)}"), "--encryption-key", str(key))
+        return postgres.Cluster(postgres.database(f"targets_{next(NUMBERS)}"), "--encryption-key", str(key), "--no-auto-encryption")
 
 
 class EssentialsOnPostgres(OnPostgres, targets.Essentials):

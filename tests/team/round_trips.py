@@ -34,6 +34,7 @@ class RoundTrip(Sites):
         self.variables = {}
         if is_protected:
             self.variables["LODE_ENCRYPTION_KEY"] = subprocess.check_output([LODE, "encryption-key"], text=True).strip()
+            self.variables["LODE_NO_AUTO_ENCRYPTION"] = "on"
         self.home = self.new_store(**self.variables)
         for site, lacks in [(self.home, ()), (self.far, self.lacks)]:
             if is_protected and "locks" not in lacks:

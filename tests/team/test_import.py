@@ -34,7 +34,7 @@ class Import(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.old, cls.new = Store(variables={"MINIO_KMS_SECRET_KEY": f"key:{'A' * 43}="}), Store()
+        cls.old, cls.new = Store(variables={"MINIO_KMS_SECRET_KEY": f"key:{'A' * 43}=", "MINIO_KMS_AUTO_ENCRYPTION": "off"}), Store()
         cls.addClassCleanup(cls.old.kill)
         cls.addClassCleanup(cls.new.kill)
 

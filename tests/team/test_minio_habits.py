@@ -13,7 +13,7 @@ KMS_KEY = "one:" + base64.b64encode(b"k" * 32).decode()
 class Habits(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.store = Store("disk", "--lifecycle-day", "1s", variables={"MINIO_KMS_SECRET_KEY": KMS_KEY})
+        cls.store = Store("disk", "--lifecycle-day", "1s", variables={"MINIO_KMS_SECRET_KEY": KMS_KEY, "MINIO_KMS_AUTO_ENCRYPTION": "off"})
         cls.addClassCleanup(cls.store.kill)
         cls.s3 = cls.store.s3
 

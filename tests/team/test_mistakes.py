@@ -147,7 +147,7 @@ class Mistakes(unittest.TestCase):
             for call in calls
         }
         answered = {name for name, answer in answers.items() if answer.status != 403}
-        self.assertEqual(answered, {"accountinfo", "backup-warnings", "whoami", "calls"})
+        self.assertEqual(answered, {"accountinfo", "backup-warnings", "whoami", "calls", "encryption"})
         self.assertEqual(answers["backup-warnings"].json(), {"warnings": []})
         self.assertEqual(answers["accountinfo"].json()["Buckets"], [])
 

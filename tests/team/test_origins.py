@@ -68,7 +68,7 @@ class Origins(unittest.TestCase):
         key = scratch() / "key"
         key.touch(0o600)
         key.write_bytes(subprocess.check_output([LODE, "encryption-key"]))
-        cls.store = Sites("--encryption-key", key)
+        cls.store = Sites("--encryption-key", key, "--no-auto-encryption")
         cls.addClassCleanup(cls.store.kill)
         cls.s3 = copier(cls.store.url)
 

@@ -37,7 +37,9 @@ NUMBERS = itertools.count()
 
 
 def encrypting_store() -> Store:
-    return Store(variables={"LODE_ENCRYPTION_KEY": subprocess.check_output([LODE, "encryption-key"], text=True).strip()})
+    """It encrypts only the objects whose client asks for it."""
+    key = subprocess.check_output([LODE, "encryption-key"], text=True).strip()
+    return Store(variables={"LODE_ENCRYPTION_KEY": key, "LODE_NO_AUTO_ENCRYPTION": "on"})
 
 
 class Pair(Sites):

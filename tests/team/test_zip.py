@@ -37,7 +37,7 @@ def unpacked(answer: urllib3.BaseHTTPResponse) -> dict[str, bytes]:
 
 def new_store() -> Store:
     key = subprocess.check_output([LODE, "encryption-key"], text=True).strip()
-    store = Store("disk", "--audit-log", "audit", variables={"LODE_ENCRYPTION_KEY": key})
+    store = Store("disk", "--audit-log", "audit", variables={"LODE_ENCRYPTION_KEY": key, "LODE_NO_AUTO_ENCRYPTION": "on"})
     store.s3.create_bucket(Bucket="files")
     return store
 

@@ -96,11 +96,16 @@ impl OwnSettings<'_> {
         ]);
         if let Some(s3) = &self.s3 {
             let providers: BTreeSet<_> = s3.providers.iter().map(Provider::settings_digest).collect();
-            let encrypts_all = self.encryption_keys.is_some_and(OperatorKeys::are_for_all_objects);
+            // Servers without an option agree, because the catalog has the setting.
+            let auto_encryption = match self.encryption_keys.and_then(|keys| keys.auto_encryption().forced()) {
+                None => "false",
+                Some(true) => "true",
+                Some(false) => "never",
+            };
             values.insert("region", s3.region.into());
             values.insert("default undo window", s3.default_undo.as_secs().to_string());
             values.insert("single sign-on providers", Vec::from_iter(providers).join(","));
-            values.insert("automatic encryption", encrypts_all.to_string());
+            values.insert("automatic encryption", auto_encryption.into());
         }
         values.into_iter().map(|(name, value)| (name.into(), value)).collect()
     }

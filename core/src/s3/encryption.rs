@@ -19,9 +19,11 @@
 //! | of up to [`MAX_SINGLE_BYTES`](frames::MAX_SINGLE_BYTES) | the encrypted content | in the property `s3-encryption-tags`, in Base64 |
 //! | others, and uploads in parts | a [manifest](super::manifest); each part is encrypted | behind each frame |
 
+pub(crate) mod auto;
 mod bucket;
 pub mod frames;
 pub mod kept;
+mod key_check;
 pub(crate) mod kms;
 mod operator;
 mod request;
@@ -34,9 +36,12 @@ use hmac::digest::{Key, KeyInit};
 use hmac::{Hmac, Mac as _};
 use sha2::Sha256;
 
+pub use self::auto::AutoEncryption;
 pub(in crate::s3) use self::bucket::accept;
 pub use self::bucket::permit_client_keys;
 pub(crate) use self::bucket::{accept_with_kms, default_kms_key};
+pub(crate) use self::key_check::lacks_key;
+pub use self::key_check::{KeyCheck, MissingKey};
 pub(crate) use self::kms::Wanted;
 pub use self::operator::{OperatorKeys, OperatorKeysError};
 pub use self::request::{CustomerKey, Requested};

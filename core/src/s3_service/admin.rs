@@ -13,6 +13,7 @@ mod apply;
 mod backup_warnings;
 mod bucket_access;
 mod check;
+mod encryption;
 mod folder_sizes;
 mod groups;
 pub(super) mod history;

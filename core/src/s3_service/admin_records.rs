@@ -66,6 +66,10 @@ impl Service {
                 self.log_for_client().await.map_err(S3Error::from)?;
                 return Ok(RecordChange { old, new });
             }
+            if old.is_none() && matches!(new, Some(AdminRecord::Replication(_))) {
+                // A store with a replication rule is no longer new.
+                Box::pin(self.settle_auto_encryption()).await?;
+            }
             let new = new.map(|new| new.updated_at(self.host.time_of_day()));
             // The swap takes effect only if the record is still `old`. `in_steps` leaves waiting for the change log to the code
             // below.

@@ -1,7 +1,7 @@
 //! Completes a multipart upload: creates an object from its parts.
 //!
 //! The object refers to the parts, so no data is copied, unless there is one small part, or the upload has the
-//! [shared layout](Layout::Shared).
+//! [shared layout](Layout::Shared), or only [some parts are encrypted](super::late_encryption).
 //!
 //! One request reads the upload with its parts. The commit of the object ends the upload, records the answer and drops the
 //! unused parts, all in one transaction. So completing an upload twice, or from several clients at the same time, has the
@@ -34,9 +34,9 @@ use crate::s3::call::{ObjectOperation, PartNumber, UploadId, VersionId};
 use crate::s3::checksum::{ChecksumAlgorithm, ObjectChecksum, S3Checksum};
 use crate::s3::completion::{checksum_of_parts, fits_parts, is_made_by};
 use crate::s3::conditions::conditions;
-use crate::s3::encryption::kept::encryption_of_upload;
+use crate::s3::encryption::kept::{encryption_of_upload, with_encryption_of_upload};
 use crate::s3::encryption::kms;
-use crate::s3::encryption::{CustomerKey, Encryption, check_unencrypted_upload};
+use crate::s3::encryption::{CustomerKey, Encryption, ObjectKey, check_unencrypted_upload};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::kept::{self, UploadChecksum};
 use crate::s3::manifest::{Manifest, PartContent, UploadedPart, parts_to_store};
@@ -100,10 +100,12 @@ pub(super) async fn list_of_parts(cx: &mut Context<'_>) -> Result<PartList, S3Er
 }
 
 /// A part that the client has listed.
-struct WantedPart {
-    stored: StoredPart,
+pub(super) struct WantedPart {
+    pub(super) stored: StoredPart,
     /// The extents of other objects that the part refers to, if it does.
-    manifest: Option<Arc<Manifest>>,
+    pub(super) manifest: Option<Arc<Manifest>>,
+    /// Set if the part is encrypted, although its upload is not.
+    pub(super) late_key: Option<ObjectKey>,
 }
 
 /// The version that an upload has become.
@@ -218,11 +220,11 @@ impl Service {
     async fn write_object(
         &self,
         found: UploadParts,
-        layout: Layout,
+        mut layout: Layout,
         list: &PartList,
         completion: &Completion,
     ) -> Result<CompletedUpload, S3Error> {
-        let Upload { record: begun, bytes: counted_bytes, .. } =
+        let Upload { record: mut begun, bytes: counted_bytes, .. } =
             found.upload.filter(Upload::is_open).ok_or(ErrorCode::NoSuchUpload)?;
         let upload = &begun.id;
         let path = &begun.path;
@@ -238,7 +240,7 @@ impl Service {
             let message = format!("The upload was created with the checksum type {}.", chosen.type_name());
             return Err(S3Error::new(ErrorCode::BadDigest).with_message(message));
         }
-        let parts = self.wanted_parts(&StoredPart::all(found.parts, layout), &list.wanted).await?;
+        let mut parts = self.wanted_parts(&StoredPart::all(found.parts, layout), &list.wanted).await?;
         let total_bytes = parts.iter().map(|part| part.stored.length_bytes).sum::<u64>();
         if completion.size_bytes.is_some_and(|given| given != total_bytes) {
             let message = format!("The parts have {total_bytes} bytes, which is not what {OBJECT_SIZE} says.");
@@ -260,6 +262,11 @@ impl Service {
         // The parts already count against the quota, and the object replaces them.
         let writer = self.with_freed_quota(&path.bucket, counted_bytes).await?;
         writer.check_quota(&path.bucket, Some(total_bytes)).await?;
+        if parts.iter().any(|part| part.late_key.is_some()) {
+            let encryption = Box::pin(self.encrypt_remaining_parts(&begun, &mut parts)).await?;
+            begun.metadata = with_encryption_of_upload(begun.metadata, &encryption)?;
+            layout = Layout::Encrypted;
+        }
         // Only a manifest keeps the numbers, the lengths and the checksums of parts, unless they are those of the object.
         let is_one_part = matches!(&parts[..], [only] if only.stored.number.get() == 1)
             && checksum.is_none_or(|sum| sum.parts.is_none());
@@ -373,7 +380,7 @@ impl Service {
             Some(_) => Some(self.manifest_of(&part.path, part.version, part.stored.checksum, properties).await?),
             None => None,
         };
-        Ok(WantedPart { stored: part.clone(), manifest })
+        Ok(WantedPart { stored: part.clone(), manifest, late_key: self.late_key_of(part)? })
     }
 }
 
@@ -383,8 +390,11 @@ impl WantedPart {
     }
 
     /// Where to read the data of this part.
-    fn sources(&self) -> Vec<Source> {
+    pub(super) fn sources(&self) -> Vec<Source> {
         let StoredPart { path, version, length_bytes, .. } = &self.stored;
+        if let Some(key) = &self.late_key {
+            return Source::encrypted_part(path, key, *length_bytes).into_iter().collect();
+        }
         match &self.manifest {
             Some(manifest) => manifest.ranges(0, *length_bytes).map(Source::from).collect(),
             None => vec![Source::version(path.clone(), *version, *length_bytes)],

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 
 use super::parts::StoredPart;
 use super::sources::gone_or;
-use super::{Context, Event, ReceivedBody, Reply, Request, Service, Source, answer};
+use super::{Context, ReceivedBody, Reply, Request, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionHead};
 use crate::catalog::QUOTA;
 use crate::object::{Bucket, ObjectPath, Properties};
@@ -85,14 +85,19 @@ pub fn describe_body(sums: &BodySums, tags: &[u8]) -> Properties {
 /// How a new object or part is encrypted.
 pub(super) struct Encrypting {
     pub(super) encryption: Encryption,
-    key: ObjectKey,
+    pub(super) key: ObjectKey,
     /// The name of the key, if it was asked for with `aws:kms`.
     pub(super) kms_name: Option<String>,
     pub(super) headers: EncryptionHeaders,
 }
 
 impl Encrypting {
-    fn new(encryption: Encryption, key: ObjectKey, kms_name: Option<&str>, client: Option<&CustomerKey>) -> Self {
+    pub(super) fn new(
+        encryption: Encryption,
+        key: ObjectKey,
+        kms_name: Option<&str>,
+        client: Option<&CustomerKey>,
+    ) -> Self {
         let headers = encryption.headers_with(kms_name, client);
         Self { encryption, key, kms_name: kms_name.map(String::from), headers }
     }
@@ -134,18 +139,13 @@ impl StoredPart {
 }
 
 impl Service {
-    /// Whether each new object must be encrypted. The plain interface cannot do that, so it then takes none.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn encrypts_all(&self) -> bool {
-        self.config.operator_keys.as_ref().is_some_and(|keys| keys.are_for_all_objects())
-    }
-
     /// The key for a new object in this bucket; `None` if it is not to be encrypted.
     ///
     /// # Errors
     /// If this server does not have the key, if the bucket blocks keys of clients, or if the catalog fails.
     async fn new_key<'a>(&'a self, bucket: &Bucket, requested: &'a Wanted) -> Result<Option<NewKey<'a>>, S3Error> {
+        // This comes first even if the request decides, because the first object ends the time in which the store is new.
+        let encrypts_all = self.settle_auto_encryption().await?;
         if let Some(id) = &requested.kms {
             return id.key(self.config.operator_keys.as_deref()).map(Some);
         }
@@ -162,9 +162,20 @@ impl Service {
         }
         match bucket_setting {
             Some(setting) => self.default_key(setting).map(Some),
-            None if self.encrypts_all() => self.require_operator_key().map(Some),
+            None if encrypts_all => self.key_for_all_objects().map(Some),
             None => Ok(None),
         }
+    }
+
+    /// The server's own key, in a store that encrypts all new objects.
+    fn key_for_all_objects(&self) -> Result<NewKey<'_>, S3Error> {
+        self.config.operator_keys.as_deref().map(NewKey::Operator).ok_or_else(|| {
+            let message = "This store encrypts all new objects, but this server has no encryption key. Start it with \
+                 --encryption-key FILE.";
+            let error = S3Error::new(ErrorCode::ServiceUnavailable).with_message(message);
+            self.report_missing_key(&error);
+            error
+        })
     }
 
     /// The key for the new objects of a bucket with this encryption setting.
@@ -182,16 +193,29 @@ impl Service {
     /// nor the bucket says how, a copy of an encrypted object gets the key of the operator, as on S3.
     ///
     /// # Errors
-    /// The same as for [`new_key`](Self::new_key).
+    /// The same as for [`new_key`](Self::new_key), and if the copy of an encrypted object cannot be encrypted.
     pub(super) async fn new_key_of_copy<'a>(
         &'a self,
         bucket: &Bucket,
         requested: &'a Wanted,
         source: Option<&Encryption>,
     ) -> Result<Option<NewKey<'a>>, S3Error> {
-        let key = self.new_key(bucket, requested).await?;
-        // A server without such a key can still copy an object with a key of its client.
-        Ok(key.or_else(|| source.and(self.config.operator_keys.as_deref()).map(NewKey::Operator)))
+        match self.new_key(bucket, requested).await? {
+            None if source.is_some() => self.key_to_stay_encrypted().map(Some),
+            key => Ok(key),
+        }
+    }
+
+    /// The server's own key, for the copy of an encrypted object whose request names no encryption.
+    ///
+    /// # Errors
+    /// `InvalidRequest` if this server has no key of the operator.
+    pub(super) fn key_to_stay_encrypted(&self) -> Result<NewKey<'_>, S3Error> {
+        self.config.operator_keys.as_deref().map(NewKey::Operator).ok_or_else(|| {
+            let message = "The copy of an encrypted object must be encrypted, but this server has no encryption key. Send a \
+                 customer-provided key (SSE-C) for the copy, or start all API servers with --encryption-key FILE.";
+            S3Error::new(ErrorCode::InvalidRequest).with_message(message)
+        })
     }
 
     /// The server's own key, for a new object with SSE-S3.
@@ -245,7 +269,7 @@ impl Service {
                 if let Err(error) = &key
                     && error.code() == ErrorCode::ServiceUnavailable
                 {
-                    self.host.report(Event::MissingKey(error));
+                    self.report_missing_key(error);
                 }
                 key.map(Some)
             }
@@ -284,7 +308,7 @@ impl Service {
         self.open(properties, client)
     }
 
-    /// Stores the request's body as a new object, and encrypts it if the request or the bucket says so.
+    /// Stores the request's body as a new object, and encrypts it if the request, the bucket or the store says so.
     pub(super) async fn receive_object(
         &self,
         cx: &mut Context<'_>,

@@ -8,7 +8,7 @@ use alloc::{format, vec};
 use core::cmp::Reverse;
 
 use super::answer::Document;
-use super::encryption::{Encrypting, with_encryption_headers};
+use super::encryption::with_encryption_headers;
 use super::uploads::Layout;
 use super::{Context, Permit, Reply, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
@@ -25,6 +25,7 @@ use crate::s3::call::{CopySource, PartNumber, UploadId};
 use crate::s3::checksum::{ChecksumAlgorithm, S3Checksum};
 use crate::s3::conditions::{source_conditions, source_refusal};
 use crate::s3::encryption::CustomerKey;
+use crate::s3::encryption::kept::{has_encryption_of_part, with_encryption_of_part};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::kept;
 use crate::s3::manifest::{Manifest, PartName};
@@ -56,7 +57,11 @@ impl StoredPart {
     pub(super) fn all(read: Vec<(Key, VersionRecord)>, layout: Layout) -> Vec<Self> {
         let mut parts: Vec<_> = read.into_iter().filter_map(|(key, record)| Self::from_record(key, record)).collect();
         parts.sort_by_key(|part| (part.number, Reverse(part.written)));
-        if layout == Layout::Encrypted { parts.into_iter().map(Self::decrypted).collect() } else { parts }
+        let with_content_length = |part: Self| {
+            let is_encrypted = layout == Layout::Encrypted || has_encryption_of_part(part.stored.metadata.properties());
+            if is_encrypted { part.decrypted() } else { part }
+        };
+        parts.into_iter().map(with_content_length).collect()
     }
 
     fn from_record(key: Key, VersionRecord { version, state, written, .. }: VersionRecord) -> Option<Self> {
@@ -83,8 +88,7 @@ fn number_of(key: &Key) -> Option<PartNumber> {
 
 /// Where a copied part is stored.
 struct PartDestination<'a> {
-    /// The bucket of the object that the upload will create.
-    bucket: &'a Bucket,
+    upload: &'a UploadRecord,
     /// The path of the part itself.
     path: ObjectPath,
     number: PartNumber,
@@ -158,7 +162,7 @@ impl Service {
     }
 
     /// Copies an object, or a range of it, to a part. If the object consists of extents, the part refers to them, unless one of
-    /// the two is encrypted.
+    /// the two is encrypted. The copy of an encrypted object is [always encrypted](super::late_encryption).
     pub(super) async fn copy_part(
         &self,
         path: ObjectPath,
@@ -169,17 +173,12 @@ impl Service {
     ) -> Result<Document, S3Error> {
         for _ in 0..COPY_ATTEMPTS {
             let begun = self.upload_for_part(&upload, &path).await?;
-            let encrypting = self.encrypting_part(&begun, terms.key.as_ref())?;
             let to = self.new_part_path(&upload, &path, part)?;
-            let chosen = kept::upload_checksum(begun.metadata.properties()).map(|chosen| chosen.algorithm);
-            let destination = PartDestination { bucket: &path.bucket, path: to, number: part };
-            match self.try_to_copy_part(destination, &source, &terms, chosen, encrypting.as_ref()).await {
+            let destination = PartDestination { upload: &begun, path: to, number: part };
+            match self.try_to_copy_part(destination, &source, &terms).await {
                 // Either this upload has ended, which the next look shows, or the extents of the source are gone.
                 Err(error) if error.code() == ErrorCode::NoSuchUpload => {}
-                copied => {
-                    let headers = encrypting.map(|encrypting| encrypting.headers).unwrap_or_default();
-                    return copied.map(|copied| copied.encrypted(headers));
-                }
+                copied => return copied,
             }
         }
         self.find_upload(&upload, &path).await?;
@@ -188,15 +187,18 @@ impl Service {
 
     async fn try_to_copy_part(
         &self,
-        PartDestination { bucket, path: to, number: part }: PartDestination<'_>,
+        PartDestination { upload, path: to, number: part }: PartDestination<'_>,
         source: &CopySource,
         terms: &PartCopyTerms,
-        chosen: Option<ChecksumAlgorithm>,
-        encrypting: Option<&Encrypting>,
     ) -> Result<Document, S3Error> {
+        let bucket = &upload.path.bucket;
+        let chosen = kept::upload_checksum(upload.metadata.properties()).map(|chosen| chosen.algorithm);
+        let of_upload = self.encrypting_part(upload, terms.key.as_ref())?;
         let selection = Selection { conditions: terms.conditions.clone(), range: None, head_only: true };
         let from = self.look_at_source(source, terms.permit, selection).await?;
         let opened = self.open(from.metadata.properties(), terms.source_key.as_ref())?;
+        let late = if opened.is_some() && of_upload.is_none() { Some(self.encrypting_late(upload)?) } else { None };
+        let encrypting = of_upload.as_ref().or(late.as_ref());
         let Content::Whole { size_bytes: Some(size_bytes) } = from.object.content else {
             return Err(source_refusal(&terms.conditions, &from.object.content));
         };
@@ -229,15 +231,19 @@ impl Service {
         };
         let sealing = encrypting.map(|encrypting| encrypting.of_part(&to));
         let stored_bytes = sealing.as_ref().map_or(length_bytes, |sealing| sealing.stored_bytes(length_bytes));
-        let (written, sums) =
-            match self.store_encrypted(new_part(to, bucket, stored_bytes), sources, algorithms, sealing).await {
-                Ok(stored) => stored,
-                Err(error) => return Err(self.retry_error_if_shared(&source.path, &from, error).await),
-            };
+        let mut new = new_part(to, bucket, stored_bytes);
+        if let Some(late) = &late {
+            new.metadata = with_encryption_of_part(new.metadata, &late.encryption)?;
+        }
+        let (written, sums) = match self.store_encrypted(new, sources, algorithms, sealing).await {
+            Ok(stored) => stored,
+            Err(error) => return Err(self.retry_error_if_shared(&source.path, &from, error).await),
+        };
         let VersionResponse::Written { checksum, .. } = written else { return Err(answer::unexpected()) };
         let etag = sums.as_ref().and_then(BodySums::etag).unwrap_or(S3ETag::Checksum(checksum));
         let sum = sums.and_then(|sums| sums.object_checksum());
-        Ok(copied(etag, sum.as_ref()))
+        let headers = encrypting.map(|encrypting| encrypting.headers.clone()).unwrap_or_default();
+        Ok(copied(etag, sum.as_ref()).encrypted(headers))
     }
 
     /// Stores a part that refers to the extents of other uploads. Returns its entity tag.

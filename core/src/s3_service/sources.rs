@@ -61,6 +61,14 @@ impl Source {
         Self::Version { path, version: Some(version), range: None, length_bytes }
     }
 
+    /// The whole content of an encrypted part; `None` if it is empty.
+    pub(super) fn encrypted_part(path: &ObjectPath, key: &ObjectKey, length_bytes: u64) -> Option<Self> {
+        let segments = Frames::for_range(length_bytes, 0, length_bytes)?;
+        let key = key.of_part(path);
+        let source = EncryptedSource { path: path.clone(), version: None, key, segments, tags: Vec::new() };
+        Some(Self::Encrypted(Box::new(source)))
+    }
+
     /// The length of the content.
     #[must_use]
     pub fn length_bytes(&self) -> u64 {

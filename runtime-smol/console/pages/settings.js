@@ -4,6 +4,7 @@ import { showTab } from "../buckets/frame.js";
 import { websiteCard } from "../buckets/website.js";
 import { readWindows, shortening, windowCard } from "../history/windows.js";
 import { backupNotices, readBackupWarnings } from "../keys/warnings.js";
+import { admin } from "../lib/admin.js";
 import { h } from "../lib/dom.js";
 import { counted, size } from "../lib/format.js";
 import { ask, count, field, form, select, sizeField } from "../lib/forms.js";
@@ -13,6 +14,7 @@ import { badge, button, card, gauge, notice, toast } from "../lib/widgets.js";
 import { deleteBucket } from "../objects/delete.js";
 
 /** @typedef {import("../app.js").Page} Page */
+/** @typedef {{ encrypts_all: boolean }} StoreEncryption */
 
 /** @param {Page} page */
 export async function open(page) {
@@ -20,10 +22,11 @@ export async function open(page) {
   /** @param {string} which @returns {[string, string]} */
   const change = (which) => ["PUT", target(bucket, "", { [which]: "" })];
   const questions = { versioning: change("versioning"), lock: change("object-lock"), encryption: change("encryption") };
-  const [versions, locks, encrypted, may, held, website, undo, warnings] = await Promise.all([
+  const [versions, locks, encrypted, ofStore, may, held, website, undo, warnings] = await Promise.all([
     setting(bucket, "versioning", signal),
     setting(bucket, "object-lock", signal),
     unless(setting(bucket, "encryption", signal), 501),
+    /** @type {Promise<StoreEncryption>} */ (admin("GET", "encryption", {}, { signal })),
     rights({ ...questions, delete: ["DELETE", target(bucket)] }, signal),
     isOperator(session) && usage(page),
     websiteCard(page, (body) => save(page, "website", body)),
@@ -44,7 +47,7 @@ export async function open(page) {
       held,
       versioning(page, status, may.versioning, Boolean(locks)),
       lock(page, locks, may.lock, status),
-      encryption(page, encrypted, may.encryption),
+      ofStore.encrypts_all ? encryptionOfStore() : encryption(page, encrypted, may.encryption),
     ),
     undo && windowCard(page, window),
     website,
@@ -148,6 +151,15 @@ function lock(page, stored, mayChange, versions) {
     "Object Lock",
     { actions: badge("On", "good") },
     form({ submit: "Save the retention", action, isLocked: !mayChange }, fields),
+  );
+}
+
+function encryptionOfStore() {
+  return card(
+    "Encryption",
+    { actions: badge("On", "good") },
+    h("p", {}, "This store encrypts all new objects with the server's encryption key."),
+    h("p", { class: "hint" }, "An administrator can change that with ", h("code", {}, "lode encryption"), "."),
   );
 }
 

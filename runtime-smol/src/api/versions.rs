@@ -3,6 +3,7 @@
 mod copies;
 mod copy;
 mod decoding_room;
+mod encrypted;
 mod extents;
 mod fetch;
 mod fetch_shard;
@@ -97,16 +98,20 @@ pub(super) async fn serve(
 ) {
     let mut body = None;
     if let ApiOperation::Version(VersionOperation::Put(new)) = &mut *operation {
-        if service.encrypts_all() {
-            let message = "this store encrypts all objects, which only the S3 API supports: write to s3://objects/NAME";
-            let reply = Reply::error(http_types::StatusCode::Forbidden, "not_allowed", message);
-            return request::respond(exchange, reply).await;
-        }
-        match request::digests(&exchange).and_then(|digests| admitted.add_to(digests)) {
-            Ok(digests) => body = Some(Box::new(CopiesBody::new(new.declared_bytes, digests))),
+        let digests = match request::digests(&exchange).and_then(|digests| admitted.add_to(digests)) {
+            Ok(digests) => digests,
             Err(error) => return request::respond(exchange, Reply::misunderstood(&error)).await,
+        };
+        let writer = admitted.writer.as_ref().unwrap_or(service);
+        match Box::pin(writer.plain_encryption(&new.path.bucket)).await {
+            Ok(None) => {}
+            Ok(Some(encryption)) => {
+                return Box::pin(encrypted::put(engine, writer, exchange, new.clone(), digests, encryption)).await;
+            }
+            Err(error) => return request::respond(exchange, encrypted::reply_to(&error)).await,
         }
-        if let Err(refusal) = Box::pin(admitted.writer.as_ref().unwrap_or(service).prepare_plain_put(new)).await {
+        body = Some(Box::new(CopiesBody::new(new.declared_bytes, digests)));
+        if let Err(refusal) = Box::pin(writer.prepare_plain_put(new)).await {
             return request::respond(exchange, Reply::refusal(&refusal)).await;
         }
     }

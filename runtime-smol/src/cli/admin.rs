@@ -5,6 +5,7 @@
 pub(super) mod access;
 pub(super) mod apply;
 mod check;
+pub(super) mod encryption;
 pub(super) mod groups;
 pub(super) mod history;
 pub(super) mod keys;

@@ -51,6 +51,11 @@ pub(super) async fn run(args: &CopyArgs, output: Output) -> Result<(), Failure> 
     if !is_from_store && !is_to_store {
         return Err(Failure::Usage("either FROM or TO must begin with s3://".to_owned()));
     }
+    if args.encrypt && !(is_from_store && is_to_store) {
+        return Err(Failure::Usage(
+            "--encrypt is for copies within the store: FROM and TO must begin with s3://".to_owned(),
+        ));
+    }
     let is_one_file = !is_from_store && args.from.is_file();
     if !args.recursive || is_one_file {
         return copier.copy_one().await;
@@ -161,7 +166,8 @@ impl Copier<'_> {
         let destination = &Folder::parse(self.args.to.as_os_str())?;
         // The listing would find the copies, or the copies would replace objects that have yet to be copied.
         let overlap = destination.prefix.starts_with(&source.prefix) || source.prefix.starts_with(&destination.prefix);
-        if source.bucket == destination.bucket && overlap {
+        let is_encrypted_in_place = self.args.encrypt && source.prefix == destination.prefix;
+        if source.bucket == destination.bucket && overlap && !is_encrypted_in_place {
             return Err(Failure::Usage(format!(
                 "{source} and {destination} overlap: copy to another folder or bucket"
             )));
@@ -182,7 +188,12 @@ impl Copier<'_> {
     async fn copy_within(&self, source: &ObjectPath, destination: &ObjectPath) -> Result<(), Failure> {
         let target = s3_target(destination);
         let request = Request::new(Method::Put, &target).head_limit(COPY_TIMEOUT);
-        let response = self.servers.send_signing(&request, &[("x-amz-copy-source", &source.to_url_path())]).await?;
+        let source = source.to_url_path();
+        let mut headers = vec![("x-amz-copy-source", source.as_str())];
+        if self.args.encrypt {
+            headers.push(("x-amz-server-side-encryption", "AES256"));
+        }
+        let response = self.servers.send_signing(&request, &headers).await?;
         // A long copy has the status 200 even if it fails.
         s3_answer::refusal(500, &small_body(response).await?).map_or(Ok(()), Err)
     }

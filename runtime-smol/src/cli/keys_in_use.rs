@@ -15,7 +15,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::catalog::retry_failure;
-use crate::startup::args::{EncryptionKeyArgs, EncryptionKeysArgs};
+use crate::startup::args::EncryptionKeysArgs;
 use crate::startup::encryption_key;
 use crate::startup::environment::Environment;
 use crate::startup::failure::Failure;
@@ -61,7 +61,7 @@ struct Example {
 type UsageByKey = BTreeMap<KeyId, Usage>;
 
 pub(super) fn run(args: &EncryptionKeysArgs, output: Output) -> Result<(), Failure> {
-    let keys = encryption_key::of_server(&EncryptionKeyArgs { file: args.file.clone() })?;
+    let keys = encryption_key::read(args.file.as_deref())?;
     // A key in MinIO's variables is added after those of the file, as `lode server` does it.
     let keys = encryption_key::with_key_of_minio(keys, &Environment::of_process().with_files(&mut Vec::new())?)?;
     let keys = keys.ok_or_else(|| {

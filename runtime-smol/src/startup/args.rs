@@ -12,6 +12,7 @@ mod cluster_key;
 mod copy;
 mod cors;
 mod dev;
+mod encryption;
 mod encryption_key;
 mod event;
 mod health;
@@ -55,6 +56,7 @@ pub(crate) use self::client::{
 pub(crate) use self::cluster_key::{ClusterKeyArgs, KeyFileArgs};
 pub(crate) use self::copy::{CopyArgs, ShareArgs};
 pub(crate) use self::dev::DevArgs;
+pub(crate) use self::encryption::EncryptionArgs;
 pub(crate) use self::encryption_key::EncryptionKeyArgs;
 pub(crate) use self::event::{EventAction, EventRuleArgs};
 pub(crate) use self::health::HealthArgs;
@@ -157,6 +159,7 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Access(AccessAction),
     Apply(ApplyArgs),
+    Encryption(EncryptionArgs),
     Status(StatusArgs),
     Health(HealthArgs),
     Redundancy(RedundancyArgs),

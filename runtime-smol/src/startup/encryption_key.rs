@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use lode_core::s3::encryption::OperatorKeys;
+use lode_core::s3::encryption::{AutoEncryption, OperatorKeys};
 use lode_smol::http::cluster_key::{Credentials, random_secret};
 
 use super::args::EncryptionKeyArgs;
@@ -38,9 +38,26 @@ pub(crate) fn print_new() -> Result<(), Failure> {
 /// # Errors
 /// If the keys cannot be read or are invalid.
 pub(crate) fn of_server(args: &EncryptionKeyArgs) -> Result<Option<Arc<OperatorKeys>>, Failure> {
-    let (text, place) = match &args.file {
+    let keys = read(args.file.as_deref())?;
+    Ok(if args.no_auto_encryption { with_auto_encryption(keys, AutoEncryption::Never) } else { keys })
+}
+
+/// The same keys, with another rule for the objects for which neither client nor bucket asks for encryption.
+pub(crate) fn with_auto_encryption(
+    keys: Option<Arc<OperatorKeys>>,
+    auto_encryption: AutoEncryption,
+) -> Option<Arc<OperatorKeys>> {
+    keys.map(|keys| Arc::new(Arc::unwrap_or_clone(keys).with_auto_encryption(auto_encryption)))
+}
+
+/// The keys in this file, or else those in the variable.
+///
+/// # Errors
+/// If the keys cannot be read or are invalid.
+pub(crate) fn read(file: Option<&Path>) -> Result<Option<Arc<OperatorKeys>>, Failure> {
+    let (text, place) = match file {
         Some(file) => {
-            let failed = |error| Failure::Local { action: "read the encryption key in", path: file.clone(), error };
+            let failed = |error| Failure::Local { action: "read the encryption key in", path: file.to_owned(), error };
             (secret_file::read(file).map_err(failed)?, file.display().to_string())
         }
         None => match std::env::var(VARIABLE).ok().filter(|text| !text.is_empty()) {
@@ -135,7 +152,7 @@ mod tests {
     #[test]
     fn a_malformed_key_is_refused_without_being_shown() {
         let folder = tempfile::tempdir().unwrap();
-        let args = EncryptionKeyArgs { file: Some(folder.path().join("key")) };
+        let args = EncryptionKeyArgs { file: Some(folder.path().join("key")), no_auto_encryption: false };
         assert!(matches!(of_server(&args), Err(Failure::Local { .. })));
         fs::write(folder.path().join("key"), "s3cret").unwrap();
         let refused = of_server(&args).unwrap_err().to_string();

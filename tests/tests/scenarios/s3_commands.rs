@@ -15,7 +15,7 @@ fn run(class: &str) {
     let folder = Scratch::new();
     let [key, log] = ["key", "audit.log"].map(|name| folder.join(name).display().to_string());
     fs::write(&key, OperatorKeys::text_of(&[1; 32]).to_string()).expect("a file can be written");
-    let store = Store::start_with(&["--encryption-key", &key, "--audit-log", &log]);
+    let store = Store::start_with(&["--encryption-key", &key, "--no-auto-encryption", "--audit-log", &log]);
     let mut command = python("s3_commands.py");
     command.arg(lode::binary()).args([&store.endpoint(0), &store.dev.apis[0].to_string(), &log, class]);
     let said = store.run(&mut command);

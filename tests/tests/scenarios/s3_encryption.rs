@@ -22,7 +22,7 @@ fn boto3_encrypts_objects() {
     let folder = Scratch::new();
     let file = folder.join("key");
     write_keys(&file, &[1]);
-    let store = Store::start_with(&["--encryption-key", &file.display().to_string()]);
+    let store = Store::start_with(&["--encryption-key", &file.display().to_string(), "--no-auto-encryption"]);
     let mut command = python("s3_encryption.py");
     command.args([store.endpoint(0), store.endpoint(1), store.dev.apis[0].to_string()]).arg(store.folder.join("root"));
     let said = store.run(&mut command);

@@ -36,7 +36,13 @@ fn encrypting_store(folder: &Scratch) -> Store {
     let key = folder.join("key");
     fs::write(&key, OperatorKeys::text_of(&[1; 32]).to_string()).expect("a file can be written");
     // The name of the default region is an empty text in some answers.
-    Store::start_with(&["--s3-region", "eu-west-1", "--encryption-key", &key.display().to_string()])
+    Store::start_with(&[
+        "--s3-region",
+        "eu-west-1",
+        "--encryption-key",
+        &key.display().to_string(),
+        "--no-auto-encryption",
+    ])
 }
 
 #[test]

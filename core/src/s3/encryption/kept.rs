@@ -2,6 +2,9 @@
 //!
 //! An unfinished upload has `s3-upload-encryption`. The finished object gets the same value as
 //! [`s3-encryption`](Properties::ENCRYPTION). The object that represents the upload is not encrypted itself.
+//!
+//! An upload that began without encryption can still have encrypted parts, if they were copied from an encrypted object. Each of
+//! these has `s3-part-encryption`.
 
 use alloc::string::ToString as _;
 use alloc::vec::Vec;
@@ -16,6 +19,8 @@ use crate::s3::kept::with_more;
 
 /// How the object of an unfinished upload will be encrypted.
 pub(in crate::s3) const OF_UPLOAD: &str = "s3-upload-encryption";
+
+const OF_PART: &str = "s3-part-encryption";
 
 const TAGS: &str = "s3-encryption-tags";
 
@@ -41,6 +46,21 @@ pub fn with_encryption_of_upload(metadata: Metadata, encryption: &Encryption) ->
 /// If a later release has begun the upload, and will encrypt the object in a way that this one does not know.
 pub fn encryption_of_upload(properties: &Properties) -> Result<Option<Encryption>, S3Error> {
     Encryption::of_property(properties, OF_UPLOAD)
+}
+
+/// Marks a part as encrypted, although its upload is not.
+pub(crate) fn with_encryption_of_part(metadata: Metadata, encryption: &Encryption) -> Result<Metadata, S3Error> {
+    with_more(metadata, OF_PART, &encryption.to_string())
+}
+
+/// How a part is encrypted, if it is although its upload is not.
+pub(crate) fn encryption_of_part(properties: &Properties) -> Result<Option<Encryption>, S3Error> {
+    Encryption::of_property(properties, OF_PART)
+}
+
+/// Whether a part is encrypted, although its upload is not.
+pub(crate) fn has_encryption_of_part(properties: &Properties) -> bool {
+    properties.get(OF_PART).is_some()
 }
 
 /// The property for the tags of the frames, which are known after the body. Empty if there are none.

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::str::FromStr;
 
-use super::{Encryption, Keeper, Secret};
+use super::{AutoEncryption, Encryption, Keeper, Secret};
 use crate::base::hex;
 use crate::cluster::cluster_key::ClusterGuard;
 
@@ -30,7 +30,7 @@ const MAX_KEYS: usize = 100;
 pub struct OperatorKeys {
     first: Secret,
     others: Vec<Secret>,
-    are_for_all_objects: bool,
+    auto_encryption: AutoEncryption,
     /// The key of `MINIO_KMS_SECRET_KEY` alone, with its `kms_name`. It is also among the others.
     for_kms: Option<Box<Self>>,
     /// The name by which clients have asked for this key with `aws:kms`.
@@ -39,7 +39,7 @@ pub struct OperatorKeys {
 
 impl OperatorKeys {
     const fn new(first: Secret, others: Vec<Secret>) -> Self {
-        Self { first, others, are_for_all_objects: false, for_kms: None, kms_name: None }
+        Self { first, others, auto_encryption: AutoEncryption::AsStored, for_kms: None, kms_name: None }
     }
 
     /// The text form of a key, which must be random.
@@ -76,18 +76,16 @@ impl OperatorKeys {
         self.kms_name.as_deref()
     }
 
-    /// Also encrypts the new objects for which neither client nor bucket asks for it.
-    #[doc(hidden)]
+    /// Sets whether these keys also encrypt the new objects for which neither client nor bucket asks for it. By default they do
+    /// in a new store.
     #[must_use]
-    pub fn for_all_objects(self) -> Self {
-        Self { are_for_all_objects: true, ..self }
+    pub fn with_auto_encryption(self, auto_encryption: AutoEncryption) -> Self {
+        Self { auto_encryption, ..self }
     }
 
-    /// Whether no new object may be stored without encryption.
-    #[doc(hidden)]
     #[must_use]
-    pub const fn are_for_all_objects(&self) -> bool {
-        self.are_for_all_objects
+    pub const fn auto_encryption(&self) -> AutoEncryption {
+        self.auto_encryption
     }
 
     /// The numbers of the keys, in the order of the text.

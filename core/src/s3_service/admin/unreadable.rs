@@ -22,7 +22,7 @@ use crate::http::refusal::Refusal;
 use crate::object::{BlobId, Bucket, Key};
 use crate::redundancy::erasure::{Holder, is_readable};
 use crate::s3::call::VersionId;
-use crate::s3::encryption::{Encryption, Keeper};
+use crate::s3::encryption::{Encryption, lacks_key};
 use crate::s3::error::S3Error;
 use crate::s3::manifest::Manifest;
 use crate::s3_service::sources::is_gone;
@@ -202,12 +202,7 @@ impl Check<'_> {
     /// Whether the version uses SSE-S3 with an encryption key that this server does not have.
     fn lacks_encryption_key(&self, stored: &Stored) -> bool {
         let keys = self.service.config.operator_keys.as_deref();
-        match Encryption::from_properties(stored.metadata.properties()) {
-            Ok(None | Some(Encryption { keeper: Keeper::Client, .. })) => false,
-            Ok(Some(encryption)) => keys.and_then(|keys| keys.number_of(&encryption)).is_none(),
-            // A later release has encrypted it in a way that this one does not know.
-            Err(_) => true,
-        }
+        lacks_key(keys, &Encryption::from_properties(stored.metadata.properties()))
     }
 
     /// Reads the version again. Returns `None` if it was deleted since the page was read, or if only an undo window keeps it.

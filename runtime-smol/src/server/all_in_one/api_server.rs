@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lode_core::cluster::config::ApiConfig;
+use lode_core::s3::encryption::{AutoEncryption, OperatorKeys};
 use lode_smol::api::s3::S3Endpoint;
 use lode_smol::api::{ApiServer, ApiServerBuilder};
 use lode_smol::catalog::root_key::RootKey;
@@ -62,7 +63,12 @@ pub(super) fn builder_for_adoption(
     process: &Process,
 ) -> ApiServerBuilder {
     let s3 = s3_endpoint(settings, &ports, &started.root.key);
-    shared_builder(args, settings, ports, started, process).s3(s3)
+    let server = shared_builder(args, settings, ports, started, process).s3(s3);
+    match settings.encryption_keys.as_deref() {
+        Some(keys) if keys.auto_encryption() == AutoEncryption::AsStored => server
+            .encryption_keys(Arc::new(OperatorKeys::clone(keys).with_auto_encryption(AutoEncryption::AsStoredOrOff))),
+        Some(_) | None => server,
+    }
 }
 
 fn shared_builder(

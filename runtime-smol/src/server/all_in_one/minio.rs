@@ -17,7 +17,7 @@ use std::sync::Arc;
 use lode_core::auth::openid::Provider;
 use lode_core::catalog::target::Target;
 use lode_core::s3::cors::CorsOrigin;
-use lode_core::s3::encryption::OperatorKeys;
+use lode_core::s3::encryption::{AutoEncryption, OperatorKeys};
 
 pub(super) use self::report::MinioReport;
 use super::folder::{ALL_VARIABLES, Dir};
@@ -91,6 +91,8 @@ pub(super) struct Variables {
     store_in_arguments: OnceCell<StorePresence>,
     /// Whether an earlier release would find a root key in the options or variables.
     has_root_key: bool,
+    /// Whether Lode's own option turns automatic encryption off.
+    no_auto_encryption: bool,
     warnings: Vec<String>,
     /// Describes each withheld setting, for the warning.
     withheld: Vec<String>,
@@ -107,6 +109,7 @@ impl Variables {
         let environment = Environment::of_process();
         let mut variables = Self {
             has_root_key: args.s3.key_file.is_some() || matches!(root_key::of_server(&environment), Ok(Some(_))),
+            no_auto_encryption: args.encryption_key.no_auto_encryption,
             environment,
             unread: BTreeMap::new(),
             is_any_read: false,
@@ -206,11 +209,18 @@ impl Variables {
                 self.refuse(format!("{name} is not supported, because Lode cannot use an external KMS: {GIVE_KEY}"))?;
             }
         }
-        let Some(switch) = self.unread.remove(AUTO_ENCRYPTION) else { return Ok(keys) };
-        match (is_on(&switch), &keys) {
-            // The operator has turned encryption off on purpose, so no error can have done so by accident.
-            (Some(false), _) => self.tolerated_errors.clear(),
-            (Some(true), Some(keys)) => return Ok(Some(Arc::new(OperatorKeys::clone(keys).for_all_objects()))),
+        let switch = match self.unread.remove(AUTO_ENCRYPTION) {
+            _ if self.no_auto_encryption => Some(false),
+            Some(text) => is_on(&text),
+            None => return Ok(keys),
+        };
+        match (switch, &keys) {
+            (Some(false), _) => {
+                // The operator has turned encryption off on purpose, so no error can have done so by accident.
+                self.tolerated_errors.clear();
+                return Ok(encryption_key::with_auto_encryption(keys, AutoEncryption::Never));
+            }
+            (Some(true), Some(_)) => return Ok(encryption_key::with_auto_encryption(keys, AutoEncryption::Always)),
             (Some(true), None) => self.refuse(format!("{AUTO_ENCRYPTION} needs an encryption key: {GIVE_KEY}"))?,
             (None, _) => self.refuse(format!("{AUTO_ENCRYPTION} must be on or off, with no comment after it"))?,
         }
@@ -325,7 +335,7 @@ impl Variables {
                 Dir::unresolved(dir).file(ALL_VARIABLES).display()
             ));
         }
-        let encrypts_all = keys.is_some_and(OperatorKeys::are_for_all_objects);
+        let encrypts_all = keys.is_some_and(|keys| keys.auto_encryption() == AutoEncryption::Always);
         MinioReport { warnings, is_any_withheld, encrypts_all, tolerated_errors }
     }
 

@@ -17,7 +17,8 @@ Examples:
   lode cp photo.jpg s3://photos/
   lode cp -r holiday s3://photos/holiday
   lode cp -r s3://photos/holiday restored
-  lode cp -r s3://photos/holiday s3://archive/2026")]
+  lode cp -r s3://photos/holiday s3://archive/2026
+  lode cp -r --encrypt s3://photos s3://photos")]
 pub(crate) struct CopyArgs {
     /// A file or directory, or s3://BUCKET/KEY
     pub(crate) from: PathBuf,
@@ -28,6 +29,10 @@ pub(crate) struct CopyArgs {
     /// Copy a folder with everything in it
     #[arg(short, long)]
     pub(crate) recursive: bool,
+
+    /// Encrypt copies within the store with the server's current encryption key; FROM and TO may then be the same
+    #[arg(long)]
+    pub(crate) encrypt: bool,
 
     #[command(flatten)]
     pub(crate) common: Common,

@@ -19,7 +19,7 @@ const OTHER_GROUPS: [Group; 8] = [
     Group { heading: "Activity and space", commands: &["top", "trace", "du"] },
     Group { heading: "Versions and undo", commands: &["versions", "history", "undo"] },
     Group { heading: "Users and permissions", commands: &["user", "group", "policy", "access", "whoami", "share"] },
-    Group { heading: "Configuration", commands: &["apply", "target", "event", "encryption-key"] },
+    Group { heading: "Configuration", commands: &["apply", "target", "event", "encryption", "encryption-key"] },
     Group {
         heading: "Backup and migration",
         commands: &["import", "free-minio", "replicate", "catalog", "rebuild-catalog", "unpack"],

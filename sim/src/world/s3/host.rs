@@ -23,7 +23,7 @@ use lode_core::object::{ObjectPath, Version};
 use lode_core::s3::body_check::BodySums;
 use lode_core::s3::checksum::{ChecksumAlgorithm, ChecksumHasher, S3Checksum};
 use lode_core::s3::client::{self, Content, Transport};
-use lode_core::s3::encryption::{OperatorKeys, Salt};
+use lode_core::s3::encryption::{AutoEncryption, OperatorKeys, Salt};
 use lode_core::s3::error::{ErrorCode, S3Error};
 use lode_core::s3::lifecycle::Calendar;
 use lode_core::s3::request::RequestHead;
@@ -67,7 +67,9 @@ pub(super) fn settings(seed: u64) -> Settings {
     settings.large_object_bytes = chance.u64(100..=COPIED_BYTES);
     settings.max_listed_uploads = chance.usize(0..=2);
     settings.max_encrypted_blob_bytes = chance.u64(0..=COPIED_BYTES);
-    settings.operator_keys = Some(Arc::new(parsed(&OperatorKeys::text_of(&[7; 32]).to_string())));
+    // The plans mix encrypted and unencrypted objects.
+    let keys: OperatorKeys = parsed(&OperatorKeys::text_of(&[7; 32]).to_string());
+    settings.operator_keys = Some(Arc::new(keys.with_auto_encryption(AutoEncryption::Never)));
     settings
 }
 

@@ -17,6 +17,7 @@ fn six_disks() -> OneMachine {
     let mut store = OneMachine::with_folders(6).and(&["--garbage-age", "45s"]);
     let key = String::from_utf8_lossy(&lode::run(&["encryption-key"]).stdout).trim().to_owned();
     store.variables.push(("LODE_ENCRYPTION_KEY".into(), key));
+    store.variables.push(("LODE_NO_AUTO_ENCRYPTION".into(), "on".into()));
     store
 }
 

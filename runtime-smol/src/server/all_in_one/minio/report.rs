@@ -11,7 +11,7 @@ pub(in crate::server::all_in_one) struct MinioReport {
     pub(in crate::server::all_in_one) warnings: Vec<String>,
     /// Whether any variable is ignored because the store comes from an earlier release.
     pub(in crate::server::all_in_one) is_any_withheld: bool,
-    /// Whether this run encrypts all new objects.
+    /// Whether MinIO's variable makes this run encrypt all new objects.
     pub(in crate::server::all_in_one) encrypts_all: bool,
     /// The errors that do not stop this start, although they may have cost it a setting.
     /// Examples are a missing `MINIO_CONFIG_ENV_FILE`, or an invalid variable in a store of an earlier release.
@@ -34,7 +34,10 @@ impl MinioReport {
                 self.tolerated_errors.join("; ")
             )));
         }
-        tracing::warn!("this store no longer encrypts all new objects: {AUTO_ENCRYPTION} is not on");
+        tracing::warn!(
+            "this store no longer encrypts all new objects because of {AUTO_ENCRYPTION}, which is not on: `lode encryption` \
+             shows whether its own setting does"
+        );
         Ok(())
     }
 
