@@ -3,6 +3,7 @@
 //! This floor decides only whether a text is a valid name, address or id, and what the load of the process allows. It uses no other floor.
 
 pub mod address;
+pub mod certificate;
 pub mod checksum;
 pub(crate) mod code;
 pub(crate) mod decimal;

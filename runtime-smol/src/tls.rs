@@ -24,6 +24,7 @@ pub(crate) mod verifier;
 
 use std::sync::Arc;
 
+use lode_core::base::certificate::ServedCertificate;
 use rustls::{Connection, ServerConnection};
 
 pub use self::certificate::TlsFiles;
@@ -79,6 +80,11 @@ impl ServerTls {
     #[must_use]
     pub fn flaw(&self) -> Option<String> {
         self.files.flaw()
+    }
+
+    /// The certificates in use, for all host names.
+    pub(crate) fn served(&self) -> Vec<ServedCertificate> {
+        self.files.served()
     }
 
     /// The server's side of a new connection.

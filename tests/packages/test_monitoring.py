@@ -27,6 +27,8 @@ from harness import (
 
 MONITORING = PACKAGING / "monitoring"
 # This series exists only while the broker is away.
+# These causes need a restart or a certificate, so their rules get made-up series.
+OF_SECRETS = {"encryption_key_missing": "LodeEncryptionKeyMissing", "certificate_expires": "LodeCertificateExpires"}
 OF_BROKER = 'lode_verdict{cause="bus"}'
 
 
@@ -121,7 +123,7 @@ class Monitoring(unittest.TestCase):
                 prometheus = self.watch_a_server_without_its_broker()
             self.assertEqual(rule["health"], "ok", rule)
             without_threshold = re.fullmatch(r"(.*) (==|<|>) [\d.]+( and on \(job\) lode_verdict\S+)?", rule["query"]).group(1)
-            if rule["name"] != "LodeNeedsAttention":
+            if rule["name"] not in ("LodeNeedsAttention", *OF_SECRETS.values()):
                 prometheus.await_series(without_threshold)
 
     def test_a_second_site_that_lags_raises_one_alert_for_all_servers(self) -> None:
@@ -134,6 +136,24 @@ class Monitoring(unittest.TestCase):
             "promql_expr_test": [{"expr": firing, "eval_time": time, "exp_samples": found} for time, found in expected.items()],
         }
         (file := folder() / "test.yml").write_text(json.dumps({"rule_files": [str(MONITORING / "alerts.yml")], "tests": [case]}))
+        run("promtool", "test", "rules", file)
+
+    def test_a_missing_key_and_an_expiring_certificate_raise_one_alert_each(self) -> None:
+        cases = [
+            {
+                "interval": "1m",
+                "input_series": [{"series": f'lode_verdict{{job="lode",instance="a",cause="{cause}",level="critical"}}', "values": "1x20"}],
+                "promql_expr_test": [
+                    {
+                        "expr": 'count by (alertname) (ALERTS{alertstate="firing"})',
+                        "eval_time": "10m",
+                        "exp_samples": [{"labels": f'{{alertname="{alert}"}}', "value": 1}],
+                    }
+                ],
+            }
+            for cause, alert in OF_SECRETS.items()
+        ]
+        (file := folder() / "test.yml").write_text(json.dumps({"rule_files": [str(MONITORING / "alerts.yml")], "tests": cases}))
         run("promtool", "test", "rules", file)
 
     def watch_a_server_without_its_broker(self) -> Prometheus:

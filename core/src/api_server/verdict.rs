@@ -10,6 +10,7 @@ mod disks;
 mod history;
 mod objects;
 mod policies;
+mod secrets;
 mod servers;
 mod targets;
 
@@ -23,12 +24,14 @@ pub use self::policies::MistypedPolicy;
 use super::shared_settings::Disagreements;
 use super::{ApiServer, Unhealthy};
 use crate::base::address::ServerAddress;
-use crate::base::time::Instant;
+use crate::base::certificate::ServedCertificate;
+use crate::base::time::{Instant, WallTime};
 use crate::catalog::history::History;
 use crate::catalog::mirror::MirrorStatus;
 use crate::catalog::outbox::{ReplicaReport, TargetReport};
 use crate::catalog::postgres::standbys::Replication;
 use crate::http::refusal::Refusal;
+use crate::s3::encryption::KeyCheck;
 use crate::s3::health::HealthCheck;
 
 /// How many disks a verdict names for one cause.
@@ -48,6 +51,11 @@ pub struct Observed {
     pub needs_other_secret: bool,
     /// Why there is no connection to the bus, or what the broker refuses.
     pub bus_error: Option<String>,
+    /// Whether this server has the encryption keys that the store needs.
+    pub key_check: KeyCheck,
+    /// The TLS certificates of this server, which are compared with the `time_of_day`.
+    pub certificates: Vec<ServedCertificate>,
+    pub time_of_day: Option<WallTime>,
     /// The undo windows, and what they keep.
     #[doc(hidden)]
     pub histories: Vec<History>,
@@ -152,6 +160,9 @@ causes! {
     NoSynchronousStandby "no_synchronous_standby" "A failover of PostgreSQL could lose acknowledged writes."
     SecondPrimary "second_primary" "Two servers of PostgreSQL are primaries."
     Open "open" "Clients without an access key, or servers without the cluster key, can use the store."
+    EncryptionKeyMissing "encryption_key_missing" "The server lacks an encryption key that the store needs."
+    EncryptionKeysUnchecked "encryption_keys_unchecked" "The server is checking that it has all encryption keys."
+    CertificateExpires "certificate_expires" "A TLS certificate of the server expires soon, or has expired."
 }
 
 /// One thing that is wrong. Its texts are whole sentences, with commands in backticks.
@@ -186,6 +197,8 @@ impl ApiServer {
         judge.catalog_copies();
         judge.standbys();
         judge.root_secret();
+        judge.encryption_keys();
+        judge.certificates();
         judge.api_servers();
         judge.disks();
         judge.access();

@@ -76,6 +76,22 @@ groups:
           summary: "{{ $value }} blobs cannot be read from the working disks"
           description: Reconnect the disks that `lode status` shows as gone. Do not wipe them. `lode unreadable` lists the objects.
 
+      - alert: LodeEncryptionKeyMissing
+        expr: lode_verdict{cause="encryption_key_missing"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} lacks an encryption key that the store needs"
+          description: Do not discard any encryption key. `lode status` shows what to do.
+
+      - alert: LodeCertificateExpires
+        expr: max by (job, instance) (lode_verdict{cause="certificate_expires"}) == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A TLS certificate of {{ $labels.instance }} expires soon, or has expired"
+          description: Renew it. `lode status` shows its file, and the time that is left.
+
       - alert: LodeCopiesMissing
         expr: max by (job) (lode_blobs_short) > 0
         for: 1h
@@ -153,7 +169,7 @@ groups:
       - alert: LodeNeedsAttention
         expr: >-
           max by (job, cause) (lode_verdict{level!="notice",
-          cause!~"bus|target_down|events_missed|replica_(behind|failing)|writes_refused|catalog_(down|stale|copies)|disk_(failed|hangs|missing|unreachable|full)|undo_shortening|little_space|objects_unreadable"}) == 1
+          cause!~"encryption_key_missing|certificate_expires|bus|target_down|events_missed|replica_(behind|failing)|writes_refused|catalog_(down|stale|copies)|disk_(failed|hangs|missing|unreachable|full)|undo_shortening|little_space|objects_unreadable"}) == 1
         for: 5m
         labels: { severity: warning }
         annotations:

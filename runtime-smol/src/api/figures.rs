@@ -121,6 +121,10 @@ pub(super) fn collect(
             .gauge("lode_catalog_up", "Whether the catalog answers.", catalog.trouble.is_none().into())
             .gauge("lode_catalog_stale", "Whether the catalog is older than the data.", is_stale.into());
     }
+    if let Some(expires) = observed.certificates.iter().map(|certificate| certificate.expires).min() {
+        let help = "When the first of this server's TLS certificates expires, in seconds since 1970.";
+        figures = figures.gauge("lode_tls_certificate_expiry_timestamp_seconds", help, expires.as_millis() / 1000);
+    }
     if let Some(mirror) = &observed.mirror {
         figures = with_mirror(figures, mirror);
     }

@@ -13,10 +13,12 @@ use lode_core::s3::health::HealthCheck;
 
 use super::check_in::Found;
 use super::node::{CatalogView, Node};
+use crate::base::clock::time_of_day;
 use crate::node::engine::Engine;
 use crate::node::reply::Reply;
 use crate::node::request;
 use crate::node::served::NOT_READY;
+use crate::tls::ServerTls;
 
 /// What `/readyz` asks.
 pub(super) const WRITES: HealthCheck = HealthCheck::Writes { is_for_maintenance: false };
@@ -37,6 +39,11 @@ pub(super) fn observe(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> O
         engine.own.state.lock().map(|state| state.mistyped_policies().to_vec()).unwrap_or_default();
     observed.needs_other_secret = engine.own.copy_needs_other_secret.load(Ordering::Relaxed)
         || engine.own.state.lock().is_ok_and(|state| state.log_needs_other_secret());
+    observed.key_check = engine.own.state.lock().map(|state| state.key_check().clone()).unwrap_or_default();
+    // Several addresses usually share their certificates.
+    let certificates: BTreeSet<_> = engine.own.tls.iter().flat_map(ServerTls::served).collect();
+    observed.certificates = certificates.into_iter().collect();
+    observed.time_of_day = Some(time_of_day());
     observed.mirror = engine.own.catalog.as_ref().and_then(|catalog| catalog.mirror_status());
     if let Some(sharing) = &engine.own.sharing {
         let Found { disagreements, replication, is_outdated, .. } = sharing.found().clone();

@@ -8,6 +8,7 @@ use super::console::ConsoleEndpoint;
 use super::s3::S3Endpoint;
 use super::website::WebsiteEndpoint;
 use crate::node::start::{ReservedPort, StartError};
+use crate::tls::ServerTls;
 
 /// All sockets of a server. The addresses in here have the actual ports, even if port 0 was requested.
 pub(super) struct Listeners {
@@ -72,6 +73,14 @@ impl Listeners {
     /// Whether the socket of the HTTP API also serves the console.
     pub(super) fn is_shared_with_console(&self) -> bool {
         self.console.as_ref().is_some_and(|console| console.listener.is_none())
+    }
+
+    /// The TLS settings of S3, the console and websites, as far as they have any.
+    pub(super) fn tls(&self) -> impl Iterator<Item = ServerTls> {
+        let of_s3 = self.s3.as_ref().and_then(|s3| s3.endpoint.server_tls());
+        let of_console = self.console.as_ref().and_then(|console| console.endpoint.tls.clone());
+        let of_websites = self.website.as_ref().and_then(|website| website.endpoint.tls.clone());
+        [of_s3, of_console, of_websites].into_iter().flatten()
     }
 
     /// The URL at which others reach S3: the one that the operator has configured, or else that of the S3 socket.

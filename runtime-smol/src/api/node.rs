@@ -74,6 +74,8 @@ pub(crate) struct Node {
     /// Encrypts access keys and users for the change log.
     pub(super) sealer: Option<crate::catalog::settings::KeySealer>,
     pub(super) external_cas: ExternalCas,
+    /// How those of the server's addresses speak TLS that do.
+    pub(super) tls: Vec<crate::tls::ServerTls>,
     /// The URL by which events name this server. Empty without an S3 address.
     pub(super) own_url: String,
     pub(super) providers: Vec<Provider>,

@@ -145,7 +145,8 @@ impl ApiServer {
                     return std::future::pending().await;
                 }
                 let upkeep = smol::future::or(change_log::keep_up(&auth.service), undo_windows::expire(&auth.service));
-                smol::future::or(upkeep, Box::pin(auth.service.watch_policies())).await;
+                let upkeep = smol::future::or(upkeep, Box::pin(auth.service.watch_policies()));
+                smol::future::or(upkeep, Box::pin(auth.service.watch_encryption_keys())).await;
             };
             let beside = smol::future::or(beside, of_catalog);
             let mut copier = Copier::new(&engine, &auth.service, secret.as_ref());

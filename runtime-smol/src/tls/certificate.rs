@@ -4,7 +4,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
+use lode_core::base::certificate::ServedCertificate;
 use rustls::ServerConfig;
+use rustls::pki_types::UnixTime;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 
@@ -13,6 +15,7 @@ use super::pair::{self, Pair, TlsError};
 use super::provider::crypto_provider;
 use super::reread::Reread;
 use super::validity;
+use crate::base::clock::time_of_day;
 
 /// How often the log reminds of a certificate that expires soon.
 const REMIND_EVERY: Duration = Duration::from_secs(24 * 3600);
@@ -109,9 +112,21 @@ impl TlsFiles {
         }
         *reminded = Some(Instant::now());
         drop(reminded);
-        if let Some(expiry) = validity::near_expiry(self.current().own()) {
-            tracing::warn!(file = %self.certificate.display(), expiry = date(expiry), "renew the certificate: it expires soon");
+        let served = validity::describe(self.current().own(), &self.certificate);
+        if let Some(ServedCertificate { file, expires, .. }) =
+            served.filter(|served| served.expires_soon(time_of_day()))
+        {
+            let expiry = date(UnixTime::since_unix_epoch(Duration::from_millis(expires.as_millis())));
+            tracing::warn!(%file, expiry, "renew the certificate: it expires soon");
         }
+    }
+
+    /// All certificates that new connections would get.
+    pub(super) fn served(&self) -> Vec<ServedCertificate> {
+        // A renewal must show even if no client has connected since.
+        self.config.current(|| self.renewed());
+        let own = validity::describe(self.current().own(), &self.certificate);
+        own.into_iter().chain(self.others.iter().flat_map(|other| other.served())).collect()
     }
 
     /// What a new connection needs.

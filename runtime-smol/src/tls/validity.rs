@@ -1,7 +1,10 @@
 //! What clients will find wrong with a server's own certificate.
 
+use std::path::Path;
 use std::time::Duration;
 
+use lode_core::base::certificate::ServedCertificate;
+use lode_core::base::time::WallTime;
 use rustls::client::verify_server_name;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
@@ -34,11 +37,15 @@ pub(super) fn flaw(certificate: &CertificateDer<'_>, host: Option<&str>) -> Opti
     }
 }
 
-/// When the certificate expires, if less than a tenth of its time is left.
-pub(super) fn near_expiry(certificate: &CertificateDer<'_>) -> Option<UnixTime> {
-    let (begin, end, now) = (begin(certificate)?.as_secs(), expiry(certificate)?, UnixTime::now().as_secs());
-    let whole = end.as_secs().saturating_sub(begin);
-    (end.as_secs().saturating_sub(now) < whole / 10).then_some(end)
+/// The lifetime of the certificate in this file; `None` if it is damaged.
+pub(super) fn describe(certificate: &CertificateDer<'_>, file: &Path) -> Option<ServedCertificate> {
+    let wall_time = |time: ASN1Time| WallTime::from_millis(u64::try_from(time.timestamp()).unwrap_or(0) * 1000);
+    let parsed = parse(certificate)?;
+    Some(ServedCertificate {
+        file: file.display().to_string(),
+        begins: wall_time(parsed.validity().not_before),
+        expires: wall_time(parsed.validity().not_after),
+    })
 }
 
 /// Whether the certificate names this host.

@@ -127,6 +127,7 @@ impl ApiServerBuilder {
             copy_needs_other_secret: false.into(),
             sealer: secret.clone().map(KeySealer::new),
             external_cas: self.external_cas,
+            tls: listeners.tls().chain(self.tls.clone()).collect(),
             providers: self.providers,
             targets: self.targets,
             links: targets::Links::default(),
