@@ -66,7 +66,8 @@ impl ApiServer {
     #[must_use]
     pub fn on_disks(mut self, set: &DiskSet) -> Self {
         let all = set.disks.keys().filter(|disk| !set.replaced.contains(disk)).map(|disk| (*disk).into()).collect();
-        self.own_disks = set.catalog.own().map(|own| OwnDisks { all, home: Some(own.disk.into()) });
+        self.own_disks =
+            set.catalog.own().map(|own| OwnDisks { all, home: Some(own.disk.into()), serves_old_state: false });
         self
     }
 
@@ -77,6 +78,19 @@ impl ApiServer {
     pub fn with_mirrored_catalog(mut self) -> Self {
         if let Some(disks) = &mut self.own_disks {
             disks.home = None;
+        }
+        self
+    }
+
+    /// Refuses all writes, and serves listings even if the disks remember commits that the catalog lacks. The operator wants
+    /// to rescue files without the missing disks. Call this after [`on_disks`](Self::on_disks).
+    #[must_use]
+    pub fn serving_old_state(mut self) -> Self {
+        if let Some(disks) = &mut self.own_disks {
+            disks.serves_old_state = true;
+        }
+        if let Some(upkeep) = &mut self.upkeep {
+            upkeep.state.accepts_stale_catalog = true;
         }
         self
     }

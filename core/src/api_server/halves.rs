@@ -16,6 +16,8 @@ pub(super) struct OwnDisks {
     pub(super) all: BTreeSet<ServerAddress>,
     /// The disk with the catalog's only copy. `None` if the catalog is mirrored.
     pub(super) home: Option<ServerAddress>,
+    /// Whether the operator rescues files from a catalog that may be out of date.
+    pub(super) serves_old_state: bool,
 }
 
 impl OwnDisks {
@@ -26,6 +28,11 @@ impl OwnDisks {
 
     /// Why nothing may be written, if too few of them work.
     pub(super) fn refusal(&self, membership: &Membership) -> Option<Refusal> {
+        if self.serves_old_state {
+            let reason = "it may be out of date, and is served read-only: restart with the missing disks, or with \
+                 `--recover-without-missing-disks`";
+            return Some(Refusal::CatalogUnavailable { reason: reason.into() });
+        }
         let counted = || self.all.iter().filter(|disk| !membership.is_forgotten(disk));
         let (all, present) = (counted().count(), counted().filter(|disk| works(membership, disk)).count());
         // Between equal halves, a mirror decides by itself: it refuses writes without its tie-breaker.
@@ -39,8 +46,8 @@ impl OwnDisks {
                 "restart with `--recover-without-missing-disks` and then run `lode forget`"
             };
             let reason = format!(
-                "it accepts no writes with only {present} of its {all} disks, and may serve outdated objects: \
-                 bring the others back, or {forget} for those that are lost"
+                "it accepts no writes with only {present} of its {all} disks: bring the others back, or {forget} for \
+                 those that are lost"
             );
             Refusal::CatalogUnavailable { reason }
         })

@@ -67,6 +67,7 @@ pub struct ApiServerBuilder {
     expected_disks: Vec<(DiskId, FolderName)>,
     disk_set: Option<DiskSet>,
     is_catalog_mirrored: bool,
+    serves_old_state: bool,
     catalog_scrub: Option<CatalogScrub>,
     replace_disk: Option<Arc<node::ReplaceDisk>>,
     erase_secrets: Option<Arc<node::EraseSecrets>>,
@@ -113,6 +114,7 @@ impl ApiServer {
             expected_disks: Vec::new(),
             disk_set: None,
             is_catalog_mirrored: false,
+            serves_old_state: false,
             catalog_scrub: None,
             replace_disk: None,
             erase_secrets: None,
@@ -352,6 +354,13 @@ impl ApiServerBuilder {
     #[must_use]
     pub const fn mirrored_catalog(mut self) -> Self {
         self.is_catalog_mirrored = true;
+        self
+    }
+
+    /// Serves a catalog that may be out of date, [read-only](lode_core::api_server::ApiServer::serving_old_state).
+    #[must_use]
+    pub const fn serve_old_state(mut self) -> Self {
+        self.serves_old_state = true;
         self
     }
 

@@ -276,7 +276,9 @@ impl CatalogCheck {
         let Some(server) = self.round.asking.remove(&exchange) else { return };
         match outcome {
             Ok(commits) => {
-                self.round.told.extend(commits.into_iter().take(MOST_TOLD));
+                if !context.state.accepts_stale_catalog {
+                    self.round.told.extend(commits.into_iter().take(MOST_TOLD));
+                }
                 if self.may_be_lost() {
                     let ask = context.list_first_blob(Self::ID, server.clone());
                     self.round.asking.insert(ask, server);

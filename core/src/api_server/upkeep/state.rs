@@ -41,6 +41,8 @@ pub(in crate::api_server) struct UpkeepState {
     pub(super) damage: Option<(CatalogId, String)>,
     pub(super) agreement: Agreement,
     pub(super) last_commits: LastCommits,
+    /// Whether the catalog passes its check without a comparison with the data servers. Nothing may be written then.
+    pub(in crate::api_server) accepts_stale_catalog: bool,
     /// The API servers whose versions a copy check has found in the catalog. In a catalog that was rebuilt from some of the
     /// data servers, they are not registered.
     pub(super) uploaders: BTreeSet<Incarnation>,
@@ -133,6 +135,7 @@ impl UpkeepState {
             log_backlog: None,
             agreement: Agreement::new(first_at, upkeep.repair_after),
             last_commits: LastCommits::default(),
+            accepts_stale_catalog: false,
             uploaders: BTreeSet::new(),
             stored_codes: BTreeSet::new(),
             absent_holders: BTreeSet::new(),

@@ -29,7 +29,12 @@ impl Judge<'_> {
     pub(super) fn catalog(&mut self) {
         let server = self.server;
         let locked_for = self.observed.mirror.as_ref().and_then(|mirror| mirror.locked_by_command_for);
-        if let Some(folder) = server.hung_catalog_disk().and_then(|disk| server.folder_of(disk)) {
+        if server.own_disks.as_ref().is_some_and(|disks| disks.serves_old_state) {
+            let summary = "The server serves an old state read-only. Objects and access keys may be out of date.";
+            let remedy = "When you have rescued your files, restart it with the missing disks. If they are lost, restart it \
+                 with `--recover-without-missing-disks`.";
+            self.find(Cause::CatalogStale, Critical, summary, remedy);
+        } else if let Some(folder) = server.hung_catalog_disk().and_then(|disk| server.folder_of(disk)) {
             let summary = format!("The catalog is on {folder}, which does not respond, so writes wait.");
             let remedy = "Unfreeze the file system if it is frozen. Otherwise take the disk offline or reboot, and start \
                  the server without it: it recovers the catalog from its other disks.";

@@ -61,6 +61,9 @@ impl ApiServerBuilder {
         if self.is_catalog_mirrored {
             machine = machine.with_mirrored_catalog();
         }
+        if self.serves_old_state {
+            machine = machine.serving_old_state();
+        }
         if self.is_alone {
             machine = machine.alone();
         }

@@ -12,6 +12,7 @@ use lode_smol::catalog::root_key::RootKey;
 use super::ports::Ports;
 use super::settings::Settings;
 use super::start::Started;
+use super::store::MissingDisks;
 use crate::server::shared::{console_endpoint, website_endpoint};
 use crate::startup::args::ServerArgs;
 use crate::startup::serve::Process;
@@ -100,6 +101,9 @@ fn shared_builder(
         .reserved_port(ports.console);
     if store.mirror.is_some() {
         server = server.mirrored_catalog();
+    }
+    if args.disks.read_only_without_missing_disks && store.may_be_outdated(MissingDisks::ReadOnly) {
+        server = server.serve_old_state();
     }
     if let Some(memory) = args.held_memory {
         server = server.held_memory(memory.as_u64());

@@ -71,8 +71,8 @@ fn a_copy_that_its_own_disk_knows_to_be_stale_waits_too_and_can_be_read() {
     store.options.push(READ_ONLY.into());
     store.start();
     assert_holds(&store, 0..10);
-    assert_says(&printed(&store.lode(&["ls", "s3://photos/"])), &["9"]);
-    assert_says(&printed(&store.lode(&["status"])), &["CRITICAL", "--recover-without-missing-disks"]);
+    assert_says(&printed(&store.lode(&["ls", "s3://photos/"])), &["  9\n"]);
+    assert_says(&printed(&store.lode(&["status"])), &["an old state read-only", "--recover-without-missing-disks"]);
     store.stop();
 
     store.options.pop();
