@@ -9,7 +9,7 @@ use super::context::Context;
 use super::findings::{ShardShortfall, Shortfall, Survival};
 use super::readiness::{copies_now, takes_versions, usual_copies};
 use super::upkeep::Upkeep;
-use super::upkeep::report::Backlog;
+use super::upkeep::report::{Backlog, Protection};
 use crate::base::address::ServerAddress;
 use crate::base::time::Instant;
 use crate::cluster::membership::{Member, Trust};
@@ -23,14 +23,20 @@ impl ApiServer {
     /// can be stored.
     #[must_use]
     pub fn survival(&self, now: Instant) -> Option<Survival> {
-        let stored = self.upkeep.as_ref()?.least_spread(now, &self.membership)?;
+        let upkeep = self.upkeep.as_ref()?;
+        let stored = upkeep.least_spread(now, &self.membership)?;
+        let losses = upkeep.losses(now, &self.membership, &self.config);
+        let uncounted = self.all_wanted().filter_map(|wanted| self.spread_after_loss(wanted, losses.disks));
         let new = self.all_wanted().flat_map(|wanted| {
             let copies = copies_now(now, &self.config, wanted.copies, &self.membership, takes_versions);
             let code = wanted.code.filter(|code| !is_too_full_for(*code, 0, now, &self.membership));
             let of_shards = code.and_then(|code| self.best_spread(Redundancy::Code(code), code.quorum()));
             self.best_spread(Redundancy::Copies(copies), quorum_of(copies)).into_iter().chain(of_shards)
         });
-        let spare = stored.into_iter().chain(new).reduce(Domains::least)?.without(Domains::ONE);
+        let least = stored.into_iter().chain(uncounted).chain(new).reduce(Domains::least)?;
+        // One blob may be damaged on all the disks that have found damage.
+        let undamaged = losses.damaged.iter().fold(least, |left, _| left.without(Domains::ONE));
+        let spare = undamaged.without(Domains::ONE);
         let ours = || self.membership.members().map(|(_, member)| member).filter(|member| !member.is_of_the_seed());
         Some(Survival {
             disks: spare.disks,
@@ -38,6 +44,29 @@ impl ApiServer {
             zones: ours().any(|member| member.zone().is_some()).then_some(spare.zones),
             servers_without_machine: ours().filter(|member| member.hardware().is_none()).count(),
         })
+    }
+
+    /// How many copies and shards the blobs have at least. `None` without a catalog, and before the first count of all copies.
+    #[must_use]
+    pub fn protection(&self, now: Instant) -> Option<Protection> {
+        self.upkeep.as_ref()?.protection(now, &self.membership, &self.config)
+    }
+
+    /// The least further loss that makes a blob unreadable which was written after the last count, and before `lost_disks` failed.
+    /// `None` if none has failed, or if no disk takes blobs, so that nothing is known of their places.
+    fn spread_after_loss(&self, wanted: Wanted, lost_disks: usize) -> Option<Domains> {
+        let absent = &self.upkeep.as_ref().filter(|_| lost_disks > 0)?.state.absent_holders;
+        let copies = usual_copies(wanted.copies, &self.membership, absent);
+        let best: Vec<_> = self.membership.sampler().furthest_apart().take(wanted.form().servers()).collect();
+        if best.is_empty() {
+            return None;
+        }
+        let code = wanted.code.filter(|code| best.len() + lost_disks >= code.quorum());
+        let spread = |form: Redundancy| {
+            let left: Vec<_> = best.iter().copied().take(form.servers().saturating_sub(lost_disks)).collect();
+            Domains::to_lose(&left, form.needed())
+        };
+        code.map(Redundancy::Code).into_iter().chain([Redundancy::Copies(copies)]).map(spread).reduce(Domains::least)
     }
 
     /// The least loss that makes a new blob of this form unreadable. `None` if too few servers take one.

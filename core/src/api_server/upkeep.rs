@@ -66,12 +66,13 @@ use core::time::Duration;
 
 use self::catalog_check::Verdict;
 pub(super) use self::context::UpkeepContext;
+use self::copy_check::Losses;
 pub(super) use self::displaced::AwaitedEntry;
 use self::displaced::Named;
 use self::introductions::Introductions;
 pub(super) use self::labelling::{LabelOutcome, Labelling};
 use self::labels::Labels;
-use self::report::{Backlog, CodingReport, ForeignCopies, Rebalancing, UpkeepReport};
+use self::report::{Backlog, CodingReport, ForeignCopies, Protection, Rebalancing, UpkeepReport};
 use self::state::UpkeepState;
 use self::task::Task as _;
 pub(super) use self::tasks::Tasks;
@@ -130,6 +131,15 @@ impl Upkeep {
 
     pub(super) fn coding(&self) -> CodingReport {
         self.tasks.check.coding()
+    }
+
+    /// What was lost since the last copy check began.
+    pub(super) fn losses(&self, now: Instant, membership: &Membership, config: &ApiConfig) -> Losses {
+        self.tasks.check.losses(now, membership, &config.timing, &self.state)
+    }
+
+    pub(super) fn protection(&self, now: Instant, membership: &Membership, config: &ApiConfig) -> Option<Protection> {
+        self.tasks.check.protection(&self.losses(now, membership, config), self.state.queue.has_repairs())
     }
 
     pub(super) fn began_with_empty_catalog(&self) -> bool {

@@ -13,7 +13,7 @@ import { bar } from "../lib/widgets.js";
  * @property {Record<string, string>} [held]
  * @property {number} coded_from_bytes
  * @property {string | null} warning
- * @property {{ by_spare: Record<string, number>, unreadable: number, lack_room: number } | null} stored
+ * @property {{ by_spare: Record<string, number>, unreadable: number, lack_room: number, worst_case: boolean } | null} stored
  * @property {{ done: Amount, left: Amount } | null} conversion
  */
 
@@ -47,6 +47,7 @@ export function drawRedundancy(redundancy) {
     ([left, blobs]) => `${counted(blobs, "blob")} can lose ${counted(Number(left), "shard")}`,
   );
   if (stored?.unreadable) counts.unshift(`${counted(stored.unreadable, "blob")} cannot be read`);
+  if (stored?.worst_case && counts.length > 0) counts.push("the worst case, until the shards are counted again");
   const parts = [
     data > 1 && h("ol", { class: "shards", "aria-label": "The shards of an object" }, shards),
     data > 1 && line(`Erasure coding ${effective}`, meaning),

@@ -31,7 +31,7 @@ import { Failure, call, repeat } from "../lib/http.js";
 /**
  * @typedef {object} Upkeep
  * @property {number} wanted
- * @property {{ blobs: number, short: number, without_copy: number, awaited: number, outdated: boolean } | null} counted
+ * @property {{ blobs: number, short: number, without_copy: number, awaited: number, outdated: boolean, worst_case: boolean } | null} counted
  * @property {{ blobs_left: number, bytes_to_copy: number, time_left_ms: number, time_is_known: boolean }} repair
  * @property {{ state: string, moved_bytes: number, left_bytes: number } | null} [rebalancing]
  */

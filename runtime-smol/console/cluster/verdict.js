@@ -40,9 +40,7 @@ function ofFailure({ code, message }) {
 /** @param {Cluster} cluster @param {Server[]} servers @returns {Verdict} */
 function ofHealthy({ upkeep }, servers) {
   const disks = servers.length === 1 ? "The disk works" : `All ${servers.length} disks work`;
-  return [
-    "good",
-    "All is well.",
-    upkeep?.counted && !upkeep.counted.outdated ? `${disks}, and no copy is missing.` : `${disks}.`,
-  ];
+  const count = upkeep?.counted;
+  const isComplete = count && !count.outdated && !count.worst_case && count.short === 0;
+  return ["good", "All is well.", isComplete ? `${disks}, and no copy is missing.` : `${disks}.`];
 }

@@ -269,10 +269,9 @@ impl Cluster {
             space: machine.capacity(now).into(),
             undo: windows_to_json(&observed.histories),
             redundancy: Redundancy::snapshot(machine, now),
-            upkeep: machine
-                .upkeep()
-                .zip(machine.backlog())
-                .map(|(report, backlog)| Upkeep::from_report(&report, backlog, machine.rebalancing(), now)),
+            upkeep: machine.upkeep().zip(machine.backlog()).map(|(report, backlog)| {
+                Upkeep::from_report(&report, machine.protection(now), backlog, machine.rebalancing(), now)
+            }),
             catalog: catalog.map(|view| Catalog {
                 place: view.place,
                 state: if view.trouble.is_none() { "up" } else { "down" },

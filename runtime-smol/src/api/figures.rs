@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
-use lode_core::api_server::upkeep::report::{Rebalancing, RebalancingState, UpkeepReport};
+use lode_core::api_server::upkeep::report::{Protection, Rebalancing, RebalancingState, UpkeepReport};
 use lode_core::api_server::{ApiServer as Machine, Strangers};
 use lode_core::base::address::ServerAddress;
 use lode_core::base::time::Instant;
@@ -161,8 +161,12 @@ pub(super) fn collect(
             .counter("lode_rebalance_moved_bytes", "Bytes moved to emptier disks by this server.", own_moved_bytes),
         None => figures,
     };
-    match engine.driver.look(|machine, _| machine.upkeep()) {
+    let figures = match engine.driver.look(|machine, _| machine.upkeep()) {
         Some(report) => with_upkeep(figures, &report),
+        None => figures,
+    };
+    match engine.driver.look(Machine::protection) {
+        Some(protection) => with_protection(figures, &protection),
         None => figures,
     }
 }
@@ -244,7 +248,7 @@ fn troubles(membership: &Membership, now: Instant) -> Vec<Trouble> {
 
 fn with_upkeep(figures: Figures, report: &UpkeepReport) -> Figures {
     let counters = report.counters;
-    let figures = figures
+    figures
         .gauge("lode_repairs_under_way", "Blobs being repaired.", report.under_repair as u64)
         .gauge("lode_repairs_waiting", "Blobs waiting for repair.", report.waiting as u64)
         .gauge("lode_repair_bytes", "Bytes that repairs still have to copy.", report.bytes_to_copy)
@@ -263,14 +267,16 @@ fn with_upkeep(figures: Figures, report: &UpkeepReport) -> Figures {
             "lode_lifecycle_uploads",
             "Unfinished uploads removed by lifecycle rules, or because their bucket was deleted.",
             counters.uploads_expired,
-        );
-    let Some(audited) = &report.audited else { return figures };
+        )
+}
+
+fn with_protection(figures: Figures, Protection { tally, .. }: &Protection) -> Figures {
     figures
-        .gauge("lode_blobs", "Blobs that belong to object versions, at the last copy check.", audited.tally.blobs)
-        .gauge("lode_blobs_short", "Blobs with too few copies or shards, at the last copy check.", audited.tally.short)
+        .gauge("lode_blobs", "Blobs that belong to object versions, at the last copy check.", tally.blobs)
+        .gauge("lode_blobs_short", "Blobs that have, or may have, too few copies or shards.", tally.short)
         .gauge(
             "lode_blobs_without_copy",
-            "Blobs that cannot be read from the live data servers, at the last copy check.",
-            audited.tally.without_copy,
+            "Blobs that cannot be read from the working disks, or may not be.",
+            tally.without_copy,
         )
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use async_io::Timer;
 use http_types::StatusCode;
-use lode_core::api_server::verdict::{Finding, Observed, Severity};
+use lode_core::api_server::verdict::{Cause, Finding, Observed, Severity};
 use lode_core::api_server::{ApiServer as Machine, Unhealthy};
 use lode_core::s3::health::HealthCheck;
 
@@ -110,8 +110,9 @@ pub(super) async fn log_changes(engine: &Engine<Node>) {
             catalog = engine.own.describe_catalog().await;
         }
         let observed = observe(engine, catalog.as_ref());
-        let mut findings = engine.driver.look(|machine, now| machine.verdict(now, &observed));
-        findings.retain(|finding| finding.severity > Severity::Notice);
+        let verdict = engine.driver.look(|machine, now| machine.verdict(now, &observed));
+        let is_disk_in_doubt = verdict.iter().any(|finding| finding.cause == Cause::DiskSlow);
+        let findings: Vec<_> = verdict.into_iter().filter(|finding| finding.severity > Severity::Notice).collect();
         for finding in findings.iter().filter(|finding| !logged.contains(&key(finding))) {
             let cause = finding.cause.as_str();
             if finding.severity == Severity::Critical {
@@ -121,6 +122,10 @@ pub(super) async fn log_changes(engine: &Engine<Node>) {
             }
         }
         if findings.is_empty() && !logged.is_empty() {
+            // A disk that is late may turn out to be dead.
+            if is_disk_in_doubt {
+                continue;
+            }
             tracing::info!("the store is healthy again");
         }
         logged = findings.iter().map(key).collect();

@@ -139,13 +139,14 @@ impl Redundancy {
                 .collect(),
             coded_from_bytes: CODED_FROM_BYTES,
             warning: machine.shard_shortfall(now).map(|shortfall| shortfall.to_string()),
-            stored: coding.tally.map(|tally| Stored {
+            stored: machine.protection(now).map(|report::Protection { coding: tally, is_worst_case, .. }| Stored {
                 coded: tally.by_code.values().sum(),
                 by_code: tally.by_code.iter().map(|(code, blobs)| (code.to_string(), *blobs)).collect(),
                 by_spare: tally.by_spare,
                 short: tally.short,
                 unreadable: tally.unreadable,
                 lack_room: tally.lack_room,
+                worst_case: is_worst_case,
             }),
             conversion: coding.conversion.map(|report::Conversion { done, left, blocked, .. }| Conversion {
                 done: amount(done),

@@ -42,6 +42,9 @@ fn after_a_kill_no_put_fails_and_only_gets_of_what_it_alone_held() {
     for api in &cluster.apis {
         assert_eq!(api.get("/cluster").expect(200).json()["gone"][0]["address"], dead.to_string());
         wait::until_true(wait::LIMIT, "the log tells of it", || api.log().contains("a data server is gone"));
+        let log = api.log();
+        let since_failure = log.split_once("disk_unreachable").map_or("", |(_, rest)| rest);
+        assert!(!since_failure.contains("healthy again"), "{log}");
     }
     cluster.datas[VICTIM].start_again();
     cluster.wait_until_ready();

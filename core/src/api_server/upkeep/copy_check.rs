@@ -23,6 +23,7 @@ mod agenda;
 mod census;
 mod conversion;
 mod findings;
+mod losses;
 mod page;
 mod verdict;
 
@@ -38,12 +39,13 @@ use serde_json::Value;
 use self::agenda::{Agenda, Room, Scope};
 use self::census::Census;
 use self::conversion::Progress;
+pub(in crate::api_server) use self::losses::Losses;
 use self::page::Page;
 use self::verdict::Verdict;
 use super::context::UpkeepContext;
 use super::job::Next;
 use super::leases::{Duty, Turn};
-use super::report::{CheckReport, CodingReport, CodingTally};
+use super::report::{CheckReport, CodingReport, CodingTally, Protection};
 use super::state::{News, UpkeepState};
 use super::task::{CatalogOutcome, Task};
 use super::throttle::{Priority, least_period};
@@ -53,7 +55,7 @@ use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
 use crate::base::time::{Instant, earliest};
 use crate::catalog::interface::{Answer, BlobAnswer, BlobRequest, Request};
-use crate::cluster::config::UpkeepConfig;
+use crate::cluster::config::{Timing, UpkeepConfig};
 use crate::cluster::membership::Membership;
 use crate::object::BlobId;
 use crate::redundancy::placement::domains::Domains;
@@ -289,6 +291,14 @@ impl CopyCheck {
         }
     }
 
+    /// A member has not worked since this time. A new count follows, unless one has begun since.
+    pub(super) fn has_failed(&mut self, since: Instant, now: Instant) {
+        let latest = self.count.as_ref().or(self.last.as_ref().map(|(last, _)| last));
+        if latest.is_some_and(|count| count.began <= since && !count.is_outdated) {
+            self.figures_change(now);
+        }
+    }
+
     /// The repair of this blob has ended. If it was counted with too few copies, that may be wrong by now.
     pub(super) fn repair_has_ended(&mut self, blob: BlobId, next: Next, now: Instant, config: &UpkeepConfig) {
         // A repair may also end because it has to wait. Then it has changed nothing.
@@ -332,6 +342,22 @@ impl CopyCheck {
     pub(super) fn last(&self) -> Option<CheckReport> {
         let (Count { began, census, is_outdated, .. }, at) = self.last.as_ref()?;
         Some(CheckReport { at: *at, took: *at - *began, tally: census.tally(), is_outdated: *is_outdated })
+    }
+
+    /// What was lost since the last full count began.
+    pub(super) fn losses(&self, now: Instant, membership: &Membership, timing: &Timing, state: &UpkeepState) -> Losses {
+        let Some((last, _)) = &self.last else { return Losses::default() };
+        Losses::since(last.began, &last.census, now, membership, timing, state)
+    }
+
+    /// The result of the last full count, less these losses.
+    pub(super) fn protection(&self, losses: &Losses, has_repairs: bool) -> Option<Protection> {
+        let (last, _) = self.last.as_ref()?;
+        let census = last.census.after(losses.affected_blobs());
+        let tally = census.tally();
+        // Repairs that the count does not explain are for copies that went missing later, or for newer blobs.
+        let is_worst_case = !losses.is_empty() || (has_repairs && tally.short == 0);
+        Some(Protection { tally, coding: census.coding(), is_worst_case })
     }
 
     pub(super) fn coding(&self) -> CodingReport {

@@ -116,6 +116,12 @@ impl Tasks {
         self.follow_damage(server, context);
         let found_since = context.membership.found_sick_since(server);
         context.state.agreement.finds(server, found_since.is_some());
+        // Like a silent server, a sick one gets some time to recover before all blobs are counted without it.
+        if let Some(since) = context.membership.confirmed_sick_since(server).or(found_since)
+            && since + context.config.timing.expiry() <= context.now
+        {
+            self.check.has_failed(since, context.now);
+        }
         let Some((gone_at, word)) = context.gone_at(server, found_since) else {
             if context.state.sick.forget(server) {
                 self.catalog.joined(server, context);

@@ -101,6 +101,18 @@ pub struct CheckReport {
     pub is_outdated: bool,
 }
 
+/// The copies and shards that the blobs have at least: those of the last copy check, less all that may have been lost since.
+/// Show these figures to people, because the check itself may be hours old.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Protection {
+    pub tally: Tally,
+    pub coding: CodingTally,
+    /// Whether something was lost since the check began. Fewer blobs than the figures say may then lack copies, and so may blobs
+    /// that are newer than the check.
+    pub is_worst_case: bool,
+}
+
 /// The state of the upkeep.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UpkeepReport {

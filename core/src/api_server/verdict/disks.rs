@@ -111,6 +111,8 @@ impl Judge<'_> {
         }
         let is_silent = self.now - member.last_heard() > period + period / 2 && self.server.membership.is_bus_up();
         match health.ailment(self.now).map(|ailment| &ailment.symptom) {
+            // This comes first: a dead server also misses its heartbeats, and that must not turn its warning into a notice.
+            Some(symptom) if health.is_out_of_reach(self.now) && !member.is_full() => self.unreachable(server, symptom),
             _ if is_silent => self.find_on(
                 on,
                 Cause::DiskSlow,
@@ -118,7 +120,6 @@ impl Judge<'_> {
                 &format!("{name} has missed a heartbeat."),
                 "Check that its server is running.",
             ),
-            Some(symptom) if health.is_out_of_reach(self.now) && !member.is_full() => self.unreachable(server, symptom),
             Some(symptom) => self.find_on(
                 on,
                 Cause::DiskSlow,

@@ -1,6 +1,8 @@
 //! How many copies the stored blobs have, and how evenly they lie.
 
-use lode_core::api_server::upkeep::report::{Backlog, CheckReport, Rebalancing, SetAside as Reported, UpkeepReport};
+use lode_core::api_server::upkeep::report::{
+    Backlog, CheckReport, Protection, Rebalancing, SetAside as Reported, UpkeepReport,
+};
 use lode_core::base::time::Instant;
 use serde::Serialize;
 
@@ -10,7 +12,7 @@ use crate::base::clock::{millis, since_ms};
 pub(super) struct Upkeep {
     /// The required number of copies of each blob.
     wanted: usize,
-    /// Result of the last complete count. `None` until the first one is complete.
+    /// Result of the last complete count, less what may have been lost since. `None` until the first one is complete.
     counted: Option<Counted>,
     /// Number of blobs checked by the running count, if there is one.
     counting: Option<u64>,
@@ -48,6 +50,8 @@ struct Counted {
     awaited: u64,
     /// Whether something has changed since the count began. A new count then starts soon.
     outdated: bool,
+    /// Whether copies were lost since the count began. The figures then assume the worst.
+    worst_case: bool,
     by_copies: Vec<AtCopies>,
 }
 
@@ -79,15 +83,17 @@ impl Upkeep {
     /// Converts the report as of `now`.
     pub(super) fn from_report(
         report: &UpkeepReport,
+        protection: Option<Protection>,
         backlog: Backlog,
         rebalancing: Option<Rebalancing>,
         now: Instant,
     ) -> Self {
         let counters = report.counters;
+        let counted = report.audited.as_ref().zip(protection);
         let Reported { copies, bytes } = report.set_aside;
         Self {
             wanted: report.copies,
-            counted: report.audited.as_ref().map(|audited| Counted::from_report(audited, now)),
+            counted: counted.map(|(audited, protection)| Counted::from_report(audited, &protection, now)),
             counting: report.auditing,
             repair: Repair {
                 under_way: report.under_repair,
@@ -117,8 +123,9 @@ impl Upkeep {
 }
 
 impl Counted {
-    fn from_report(audited: &CheckReport, now: Instant) -> Self {
-        let CheckReport { at, took, tally, is_outdated } = audited;
+    fn from_report(audited: &CheckReport, protection: &Protection, now: Instant) -> Self {
+        let CheckReport { at, took, is_outdated, .. } = audited;
+        let tally = &protection.tally;
         let by_copies = tally.by_copies.iter().rev().map(|(copies, blobs)| AtCopies { copies: *copies, blobs: *blobs });
         Self {
             ago_ms: since_ms(now, *at),
@@ -128,6 +135,7 @@ impl Counted {
             without_copy: tally.without_copy,
             awaited: tally.awaited,
             outdated: *is_outdated,
+            worst_case: protection.is_worst_case,
             by_copies: by_copies.collect(),
         }
     }

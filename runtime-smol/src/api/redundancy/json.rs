@@ -25,7 +25,7 @@ pub struct Redundancy {
     pub conversion: Option<Conversion>,
 }
 
-/// Numbers of blobs at the last count.
+/// Numbers of blobs at the last count, less what may have been lost since.
 #[derive(Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Stored {
@@ -37,6 +37,9 @@ pub struct Stored {
     pub unreadable: u64,
     /// Those that cannot be completed, converted or drained, because too few disks have room.
     pub lack_room: u64,
+    /// Whether copies or shards were lost since the count began. The figures then assume the worst.
+    #[serde(default)]
+    pub worst_case: bool,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

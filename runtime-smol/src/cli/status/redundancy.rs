@@ -106,7 +106,9 @@ impl Redundancy {
         let mut text = self.0.warning.as_deref().map(warn).unwrap_or_default();
         // All figures count blobs. `by_spare` groups them by how many more shards they may lose, and `short` ones lack shards.
         // `lack_room` counts those that cannot be completed, converted or drained, because too few disks have room.
-        let Some(Stored { by_code, by_spare, short, unreadable, lack_room, .. }) = &self.0.stored else { return text };
+        let Some(Stored { by_code, by_spare, short, unreadable, lack_room, worst_case, .. }) = &self.0.stored else {
+            return text;
+        };
         if !by_code.is_empty() {
             let mut figures = Vec::new();
             for (code, blobs) in by_code {
@@ -115,10 +117,13 @@ impl Redundancy {
             for (spare, blobs) in by_spare.iter().rev() {
                 figures.push(format!("{blobs} can lose {}", counted(*spare as u64, "shard", "shards")));
             }
+            let bound = if *worst_case { "up to " } else { "" };
             let state = match (short, unreadable) {
+                (0, _) if *worst_case => Tone::Doubtful.paint("some may be missing", colours),
                 (0, _) => Tone::Good.paint("all shards present", colours),
-                (_, 0) => Tone::Doubtful.paint(&format!("{short} with missing shards"), colours),
-                (_, _) => Tone::Bad.paint(&format!("{short} with missing shards, {unreadable} unreadable"), colours),
+                (_, 0) => Tone::Doubtful.paint(&format!("{bound}{short} with missing shards"), colours),
+                (_, _) => Tone::Bad
+                    .paint(&format!("{bound}{short} with missing shards, {bound}{unreadable} unreadable"), colours),
             };
             text += &format!("shards       {}: {state}\n", figures.join(", "));
         }

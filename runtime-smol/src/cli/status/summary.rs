@@ -1,6 +1,6 @@
 //! Puts together the text of `lode status`, and renders its first lines: the API server, the message bus and the catalog.
 
-use super::upkeep::{CopyTarget, ServerLosses};
+use super::upkeep::CopyTarget;
 use super::{Api, Bus, Catalog, Copies, Redundancy, Shortfall, Unauthenticated, View, duration, versions};
 use crate::cli::table::Tone;
 use crate::startup::name::for_people;
@@ -70,17 +70,9 @@ impl View {
         }
         if let Some(upkeep) = &self.upkeep {
             let target = if redundancy.is_some() { CopyTarget::Varies } else { CopyTarget::Uniform };
-            text += &upkeep.render(self.server_losses(), target, colours);
+            text += &upkeep.render(target, colours);
         }
         text
-    }
-
-    fn server_losses(&self) -> ServerLosses {
-        let unhealthy = self.data_servers.iter().filter(|server| server.is_unhealthy());
-        ServerLosses {
-            gone_ms: self.gone.iter().map(|gone| gone.last_heard_ms).min(),
-            unhealthy_ms: unhealthy.filter_map(|server| server.error_ms).min(),
-        }
     }
 
     /// Returns `None` if all versions should have the number of copies that the server is configured with.

@@ -6,9 +6,6 @@ use super::{duration, versions};
 use crate::cli::table::Tone;
 use crate::startup::progress::{counted, size};
 
-/// The usual time between two heartbeats.
-const HEARTBEAT_PERIOD_MS: u64 = 5000;
-
 #[derive(Debug, Deserialize)]
 pub(super) struct Upkeep {
     #[serde(rename = "wanted")]
@@ -57,6 +54,9 @@ struct CopyCheck {
     /// Whether something has changed since the check began. A new check then starts soon.
     #[serde(default)]
     outdated: bool,
+    /// Whether copies were lost since the check began. The figures then assume the worst.
+    #[serde(default)]
+    worst_case: bool,
     by_copies: Vec<BlobsWithCopies>,
 }
 
@@ -83,15 +83,6 @@ struct Repair {
     copies_failed: u64,
 }
 
-/// How many milliseconds ago the cluster last lost a data server. A loss after the last copy check makes its result doubtful.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct ServerLosses {
-    /// The time since the latest heartbeat of any data server that is gone.
-    pub(super) gone_ms: Option<u64>,
-    /// The shortest time for which any data server has been unhealthy.
-    pub(super) unhealthy_ms: Option<u64>,
-}
-
 /// Whether all versions should have the same number of copies.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum CopyTarget {
@@ -101,9 +92,9 @@ pub(super) enum CopyTarget {
 }
 
 impl Upkeep {
-    pub(super) fn render(&self, losses: ServerLosses, target: CopyTarget, colours: bool) -> String {
+    pub(super) fn render(&self, target: CopyTarget, colours: bool) -> String {
         let copies = match (&self.last_check, self.blobs_counted_so_far) {
-            (Some(check), _) => self.render_check(check, losses, target, colours),
+            (Some(check), _) => self.render_check(check, target, colours),
             (None, Some(blobs)) => format!("being counted, {} so far", versions(blobs)),
             (None, None) => "not counted yet".to_owned(),
         };
@@ -119,7 +110,7 @@ impl Upkeep {
         text
     }
 
-    fn render_check(&self, check: &CopyCheck, losses: ServerLosses, target: CopyTarget, colours: bool) -> String {
+    fn render_check(&self, check: &CopyCheck, target: CopyTarget, colours: bool) -> String {
         let CopyCheck { short, without_copy, .. } = check;
         let mut text = versions(check.blobs);
         // If nothing is missing, the breakdown only repeats the redundancy setting.
@@ -135,16 +126,19 @@ impl Upkeep {
                 }
             }
         }
+        let bound = if check.worst_case { "up to " } else { "" };
         let state = match (short, without_copy) {
+            (0, _) if check.worst_case => Tone::Doubtful.paint("some copies may be missing", colours),
             (0, _) => Tone::Good.paint("all copies present", colours),
-            (_, 0) => Tone::Doubtful.paint(&format!("{short} with too few copies"), colours),
-            (_, _) => Tone::Bad.paint(&format!("{short} with too few copies, {without_copy} without any"), colours),
+            (_, 0) => Tone::Doubtful.paint(&format!("{bound}{short} with too few copies"), colours),
+            (_, _) => Tone::Bad
+                .paint(&format!("{bound}{short} with too few copies, {bound}{without_copy} without any"), colours),
         };
         text += &format!(": {state}; counted {} ago", duration(check.ago_ms));
         if let Some(blobs) = self.blobs_counted_so_far {
             text += &Tone::Doubtful.paint(&format!(", being counted again: {blobs} so far"), colours);
-        } else if let Some(caveat) = check.caveat(losses) {
-            text += &Tone::Doubtful.paint(caveat, colours);
+        } else if check.outdated {
+            text += &Tone::Doubtful.paint(", outdated: will be counted again soon", colours);
         }
         text
     }
@@ -166,27 +160,11 @@ impl Rebalancing {
 }
 
 impl CopyCheck {
-    /// Says why the result may no longer be true.
-    fn caveat(&self, losses: ServerLosses) -> Option<&'static str> {
-        let is_after_check = |event_ago_ms: Option<u64>| event_ago_ms.is_some_and(|ms| ms < self.ago_ms);
-        // A server can die a heartbeat period after its last heartbeat, and so after the count.
-        let latest_possible_death_ms = losses.gone_ms.map(|ms| ms.saturating_sub(HEARTBEAT_PERIOD_MS));
-        if is_after_check(losses.gone_ms) {
-            Some(", but a data server has gone since then")
-        } else if is_after_check(losses.unhealthy_ms) {
-            Some(", but a data server has become unhealthy since then")
-        } else if self.short == 0 && is_after_check(latest_possible_death_ms) {
-            Some(", but a data server may have gone since then")
-        } else if self.outdated {
-            Some(", outdated: will be counted again soon")
-        } else {
-            None
-        }
-    }
-
     /// Explains why no repair is running or waiting.
     fn explain_idle_repair(&self) -> String {
-        if self.short == 0 {
+        if self.worst_case {
+            "waiting for the next copy check".to_owned()
+        } else if self.short == 0 {
             "nothing to do".to_owned()
         } else if self.outdated {
             "nothing in progress".to_owned()
@@ -233,29 +211,21 @@ mod tests {
     use super::*;
 
     fn render(json: &str) -> String {
-        serde_json::from_str::<Upkeep>(json).unwrap().render(
-            ServerLosses { gone_ms: Some(1000), unhealthy_ms: None },
-            CopyTarget::Uniform,
-            false,
-        )
+        serde_json::from_str::<Upkeep>(json).unwrap().render(CopyTarget::Uniform, false)
     }
 
     const REPAIR: &str = r#""repair": {"under_way": 2, "waiting": 3, "bytes_to_copy": 1048576, "time_left_ms": 2100,
         "copies_made": 7, "copies_failed": 1}"#;
 
     #[test]
-    fn a_count_from_before_a_server_became_unhealthy_says_so() {
-        let json = format!(
-            r#"{{"wanted": 3, "counting": null, {REPAIR}, "counted": {{"ago_ms": 1000, "blobs": 1, "short": 0,
-            "without_copy": 0, "by_copies": []}}}}"#
-        );
-        let upkeep: Upkeep = serde_json::from_str(&json).unwrap();
-        let warns = |unhealthy_ms| {
-            upkeep
-                .render(ServerLosses { gone_ms: None, unhealthy_ms }, CopyTarget::Uniform, false)
-                .contains("become unhealthy")
-        };
-        assert_eq!([Some(999), Some(1001), None].map(warns), [true, false, false]);
+    fn a_count_from_before_a_loss_does_not_say_that_all_copies_are_present() {
+        for (short, expected) in [(0, ": some copies may be missing;"), (1, ": up to 1 with too few copies;")] {
+            let text = render(&format!(
+                r#"{{"wanted": 3, "counting": null, {REPAIR}, "counted": {{"ago_ms": 1000, "blobs": 1, "short": {short},
+                "without_copy": 0, "worst_case": true, "by_copies": []}}}}"#
+            ));
+            assert!(text.contains(expected), "{text}");
+        }
     }
 
     #[test]
@@ -269,8 +239,6 @@ mod tests {
                         repair       2 in progress, 3 waiting: 1.0 MiB to copy, about 2.1 s; 7 copies made, 1 failed
 ";
         assert_eq!(render(&json), expected);
-        let later = render(&json.replace("\"ago_ms\": 1000", "\"ago_ms\": 1001"));
-        assert!(later.contains("counted 1.0 s ago, but a data server has gone since then\n"), "{later}");
     }
 
     #[test]

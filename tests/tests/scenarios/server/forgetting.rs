@@ -58,9 +58,10 @@ fn a_loss_is_still_reported_after_a_scrub_has_found_the_copies_of_a_dead_disk_da
     fs::remove_dir_all(&unplugged).expect("it can be removed");
     assert!(!store.lode(&["scrub", &dead]).status.success());
     wait::until_true(LIMIT, "the repairs have ended", || {
-        let upkeep = &store.page("/cluster").json()["upkeep"];
-        let repair = &upkeep["repair"];
-        upkeep["counted"]["without_copy"].as_u64() > Some(0) && repair["under_way"] == 0 && repair["waiting"] == 0
+        let cluster = store.page("/cluster").json();
+        let repair = &cluster["upkeep"]["repair"];
+        let is_counted = cluster["verdict"].to_string().contains("Some data cannot be read");
+        is_counted && repair["under_way"] == 0 && repair["waiting"] == 0
     });
 
     assert_says(&printed(&store.lode(&["forget", &dead, "--dry-run"])), &["cannot be read"]);

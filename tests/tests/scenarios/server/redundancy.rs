@@ -6,6 +6,7 @@ use std::fs;
 use lode_tests::base::{content, wait};
 use lode_tests::disks::folder;
 use lode_tests::server::{LIMIT, OneMachine};
+use lode_tests::verdict::Judged as _;
 use serde_json::{Value, json};
 
 use super::{assert_holds, assert_says, await_copies, filled, filled_with, printed};
@@ -138,6 +139,31 @@ fn a_change_is_checked_logged_carried_out_and_shown() {
     );
     assert_says(&store.page("/metrics").text(), &["\nlode_coded_blobs 1\n", "\nlode_conversion_left_blobs 0\n"]);
     wait::until_true(LIMIT, "the audit log has the change", || store.printed().contains("to=2%2B2"));
+}
+
+#[test]
+#[ignore = "needs curl"]
+fn no_figure_counts_on_disks_that_have_failed_since_the_last_copy_check() {
+    let store = filled_with(6, &[]);
+    upload(&store, "/photos/large");
+    wait::until_true(LIMIT, "the shards are counted", || told(&store)["stored"]["by_spare"] == json!({ "2": 1 }));
+    for at in [4, 5] {
+        fs::rename(&store.folders[at], store.scratch.join(&format!("unplugged-{at}"))).expect("it can be moved");
+    }
+    store.await_verdict("two disks have failed", |all| {
+        (all.iter().filter(|finding| finding["cause"] == "disk_failed").count() == 2).then_some(())
+    });
+
+    let cluster = store.page("/cluster").json();
+    assert_eq!(cluster["survives"]["disks"], 0, "{cluster}");
+    assert_eq!(cluster["redundancy"]["stored"]["by_spare"], json!({ "0": 1 }), "{cluster}");
+    assert_ne!(cluster["upkeep"]["counted"]["short"], 0, "{cluster}");
+    let status = String::from_utf8_lossy(&store.lode(&["status"]).stdout).into_owned();
+    assert_says(&status, &["1 can lose 0 shards", "1 with missing shards"]);
+    assert!(!status.contains("all shards present") && !status.contains("all copies present"), "{status}");
+    let metrics = store.page("/metrics").text();
+    assert_says(&metrics, &["\nlode_coded_blobs_without_spare 1\n", "\nlode_coded_blobs_short 1\n"]);
+    assert!(!metrics.contains("\nlode_blobs_short 0\n"), "{metrics}");
 }
 
 #[test]

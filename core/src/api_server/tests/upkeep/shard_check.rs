@@ -64,6 +64,37 @@ fn a_coded_blob_counts_like_the_copies_that_survive_as_much() {
     }
 }
 
+/// How many disks the store says it survives, the blobs by their spare shards, and whether these figures assume the worst.
+fn shown(cluster: &Cluster) -> (usize, Vec<(usize, u64)>, bool) {
+    let protection = cluster.apis[0].protection(cluster.now).unwrap();
+    let by_spare = protection.coding.by_spare.into_iter().collect();
+    (cluster.apis[0].survival(cluster.now).unwrap().disks, by_spare, protection.is_worst_case)
+}
+
+#[test]
+fn failed_disks_are_subtracted_at_once_even_if_all_blobs_are_newer_than_the_count() {
+    for is_counted in [true, false] {
+        let mut cluster = Cluster::of(1, 6, 3, &UpkeepConfig { repair_after: 100 * MINUTE, ..rare() });
+        for number in SIX {
+            let hardware = Hardware::new("a".parse().unwrap(), format!("disk-{number}").parse().ok());
+            cluster.hardware.insert(address(number), hardware);
+        }
+        cluster.set_redundancy("4+2");
+        if !is_counted {
+            cluster.pass(MINUTE);
+        }
+        cluster.put_shards("a", "4+2", &SIX);
+        cluster.pass(MINUTE);
+        let with_spare = |shards| if is_counted { alloc::vec![(shards, 1)] } else { Vec::new() };
+        assert_eq!(shown(&cluster), (2, with_spare(2), false));
+        cluster.broken.extend([5, 6].map(address));
+        cluster.pass(6 * SECOND);
+        assert_eq!(shown(&cluster), (0, with_spare(0), true));
+        cluster.pass(30 * SECOND);
+        assert_eq!(tally(&cluster).blobs, 1, "a new count does not wait until the disks are given up");
+    }
+}
+
 #[test]
 fn a_machine_with_too_many_shards_is_not_survived_until_another_one_comes() {
     let mut cluster = Cluster::of(1, 7, 3, &rare());

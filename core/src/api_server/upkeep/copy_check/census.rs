@@ -176,15 +176,35 @@ impl Census {
     pub(super) fn least_spread(&self, now: Instant, membership: &Membership) -> Option<Domains> {
         let least =
             self.statuses.keys().filter(|seen| seen.copies > 0).map(|seen| seen.spread).reduce(Domains::least)?;
-        let has_failed = |server: &ServerAddress| {
+        let failed = self.failed_holders(now, membership).filter_map(|server| self.holders.get(server));
+        let failed: Vec<_> = failed.map(OwnedPosition::get).collect();
+        Some(least.without(Domains::at_most(&failed)))
+    }
+
+    /// The servers that have confirmed copies, and are sick or gone now.
+    pub(super) fn failed_holders(&self, now: Instant, membership: &Membership) -> impl Iterator<Item = &ServerAddress> {
+        self.holders.keys().filter(move |server| {
             let is_sick = membership.member(server).is_none_or(|member| {
                 member.health().trust(now) == Trust::Sick || member.health().sick_by_own_word().is_some()
             });
             is_sick || membership.is_silent(now, server)
-        };
-        let failed = self.holders.iter().filter(|(server, _)| has_failed(server));
-        let failed: Vec<_> = failed.map(|(_, holder)| holder.get()).collect();
-        Some(least.without(Domains::at_most(&failed)))
+        })
+    }
+
+    /// The figures that are left at least after some losses. Each has taken a copy or a shard from at most this many blobs.
+    pub(super) fn after(&self, losses: impl Iterator<Item = u64>) -> Self {
+        let mut statuses = self.statuses.clone();
+        for affected in losses {
+            // It is not known which blobs were hit, so the loss is taken from those of each status.
+            for (status, blobs) in core::mem::take(&mut statuses) {
+                let hit = blobs.min(affected);
+                let weaker = BlobStatus { copies: status.copies.saturating_sub(1), ..status };
+                *statuses.entry(weaker).or_default() += hit;
+                *statuses.entry(status).or_default() += blobs - hit;
+            }
+            statuses.retain(|_, blobs| *blobs > 0);
+        }
+        Self { statuses, ..Self::default() }
     }
 
     fn add(&mut self, seen: BlobStatus) {
