@@ -28,6 +28,7 @@ mod inventory;
 pub mod messages;
 mod owner;
 pub mod receiving;
+mod recheck;
 pub mod scrub;
 pub mod segments;
 pub mod unreadable;
@@ -47,7 +48,8 @@ use self::messages::{
     BlobInfo, DataEffect, DataInput, DataOperation, DataResponse, DiskFailure, ScrubCommand, SendFailure,
 };
 use self::receiving::{Committing, Receiving};
-use self::scrub::{Damage, ScrubPart, ScrubRecord, ScrubReport, Scrubber};
+use self::recheck::Recheck;
+use self::scrub::{Damage, ScrubPart, ScrubPlace, ScrubRecord, ScrubReport, Scrubber};
 use self::watchdog::Watchdog;
 use crate::base::address::ServerAddress;
 use crate::base::id::{Incarnation, OperationId, OperationIds, RequestId};
@@ -89,6 +91,7 @@ pub struct DataServer {
     questions_of_strangers: u64,
     holdings: Holdings,
     damaged: Damaged,
+    recheck: Recheck,
     scrubber: Scrubber,
     requests: BTreeMap<RequestId, Work>,
     waiting: BTreeMap<OperationId, RequestId>,
@@ -173,6 +176,7 @@ impl DataServer {
             questions_of_strangers: 0,
             holdings: Holdings::new(&address, incarnation, config.max_lookups),
             damaged: Damaged::new(config.max_damaged),
+            recheck: Recheck::default(),
             scrubber: Scrubber::new(config.scrub_every, config.scrub_rate_bytes, ScrubRecord::default()),
             ids: OperationIds::new(incarnation),
             requests: BTreeMap::new(),
@@ -264,6 +268,20 @@ impl DataServer {
         self
     }
 
+    /// Sets the files of the blobs that the previous run has [stored as damaged](DataEffect::KeepDamage). They count as damaged
+    /// until they are replaced or removed, or the server has read them without an error.
+    #[must_use]
+    pub fn remembering_damage(mut self, places: Vec<ScrubPlace>) -> Self {
+        for place in places {
+            if let Ok(blob) = place.file.parse()
+                && self.damaged.add_without_saving(blob)
+            {
+                self.recheck.add(place);
+            }
+        }
+        self
+    }
+
     /// The state of the current scrub, or the result of the last one.
     #[must_use]
     pub const fn scrub(&self) -> &ScrubReport {
@@ -311,6 +329,7 @@ impl DataServer {
             self.beat(now, effects);
             self.scrubber.note_used(self.space.total_bytes.saturating_sub(self.space.free_bytes));
             self.scrubber.wake(now, &mut self.ids, effects);
+            self.recheck.wake(&mut self.ids, effects);
             self.note_disk_work(now, first, effects);
             assert!(self.next_deadline().is_none_or(|deadline| deadline > now), "a due timer has fired");
         }
@@ -436,7 +455,7 @@ impl DataServer {
         &mut self,
         now: Instant,
         find: OperationId,
-        outcome: Result<Vec<messages::ScrubPlace>, DiskFailure>,
+        outcome: Result<Vec<ScrubPlace>, DiskFailure>,
         effects: &mut Effects<DataEffect>,
     ) {
         self.scrubber.found(now, find, outcome, effects);
@@ -454,7 +473,13 @@ impl DataServer {
         outcome: Result<Option<ScrubPart>, DiskFailure>,
         effects: &mut Effects<DataEffect>,
     ) {
-        if let Some(Damage { blob }) = self.scrubber.part_read(now, read, outcome, &mut self.ids, effects) {
+        if self.recheck.awaits(read) {
+            let intact = self.recheck.part_read(&outcome, &mut self.ids, effects);
+            // After a failed sync, a blob can be read although it is not durable.
+            if let Some(blob) = intact.filter(|_| self.disk != Disk::Failing) {
+                self.damaged.clear(blob);
+            }
+        } else if let Some(Damage { blob }) = self.scrubber.part_read(now, read, outcome, &mut self.ids, effects) {
             self.found_damaged(blob);
         }
     }
@@ -518,13 +543,15 @@ impl Machine for DataServer {
             DataInput::PartRead { read, outcome } => self.part_scrubbed(now, read, outcome, effects),
             DataInput::SpaceMeasured { measurement, outcome } => self.space_measured(now, measurement, outcome),
         }
+        effects.extend(self.damaged.take_changes());
         self.note_disk_work(now, first, effects);
         self.fire_timers(now, effects);
         assert_eq!(self.waiting.len(), self.requests.len(), "each request waits for exactly one completion");
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        let own = earliest(self.heartbeat.next_deadline(), self.scrubber.next_deadline());
+        let reading = earliest(self.scrubber.next_deadline(), self.recheck.next_deadline());
+        let own = earliest(self.heartbeat.next_deadline(), reading);
         earliest(own, earliest(self.measures_at, self.watchdog.next_deadline()))
     }
 }

@@ -1,6 +1,6 @@
 //! The list of damaged blobs. The data server reports them as not held, until they are replaced or removed. The list is
-//! kept in memory only: after a restart, reads and the next scrub find the damage again. A blob that could not be made
-//! durable is on the list, too; the next start syncs the files that it finds.
+//! saved on the disk, and the next run of the server checks it again (`recheck.rs`). A blob that could not be made durable
+//! is on the list, too, but is not saved: the next start syncs the files that it finds.
 //!
 //! | state   | found damaged, or could not be synced | stored again | removed  |
 //! |---------|---------------------------------------|--------------|----------|
@@ -12,6 +12,7 @@
 
 use alloc::collections::BTreeSet;
 
+use super::messages::DataEffect;
 use crate::object::BlobId;
 
 /// The blobs known to be damaged. This type can be used on its own.
@@ -20,20 +21,46 @@ pub struct Damaged {
     blobs: BTreeSet<BlobId>,
     most: usize,
     total: u64,
+    /// The blobs that have come on the list or left it since it was last saved.
+    unsaved: BTreeSet<BlobId>,
 }
 
 impl Damaged {
     /// An empty list that holds at most `most` blobs. Damage beyond that is dropped, until it is found again.
     #[must_use]
     pub const fn new(most: usize) -> Self {
-        Self { blobs: BTreeSet::new(), most, total: 0 }
+        Self { blobs: BTreeSet::new(), most, total: 0, unsaved: BTreeSet::new() }
     }
 
     /// Adds a damaged blob.
     pub fn found(&mut self, blob: BlobId) {
-        if self.blobs.len() < self.most {
-            self.total += u64::from(self.blobs.insert(blob));
+        if self.add_without_saving(blob) {
+            self.unsaved.insert(blob);
         }
+    }
+
+    /// Adds a blob that is saved already, or is damaged only until the next start. Returns whether it is new on the list.
+    pub(super) fn add_without_saving(&mut self, blob: BlobId) -> bool {
+        let is_new = self.blobs.len() < self.most && self.blobs.insert(blob);
+        self.total += u64::from(is_new);
+        is_new
+    }
+
+    /// A blob that an earlier run has saved as damaged is intact, or does not exist.
+    pub(super) fn clear(&mut self, blob: BlobId) {
+        if self.holds(blob) {
+            self.gone(blob);
+            self.total = self.total.saturating_sub(1);
+        }
+    }
+
+    /// The effect that saves the changes since the last call, if there are any.
+    pub(super) fn take_changes(&mut self) -> Option<DataEffect> {
+        if self.unsaved.is_empty() {
+            return None;
+        }
+        let (found, gone) = core::mem::take(&mut self.unsaved).into_iter().partition(|blob| self.holds(*blob));
+        Some(DataEffect::KeepDamage { found, gone })
     }
 
     /// How many blobs have come on the list, whether or not they have left it.
@@ -52,7 +79,9 @@ impl Damaged {
 
     /// Call this when the blob's file was replaced or removed.
     pub fn gone(&mut self, blob: BlobId) {
-        self.blobs.remove(&blob);
+        if self.blobs.remove(&blob) {
+            self.unsaved.insert(blob);
+        }
     }
 
     /// Whether the blob is known to be damaged.

@@ -301,6 +301,14 @@ pub enum DataEffect {
         /// The record to pass to the next run of the server.
         record: ScrubRecord,
     },
+    /// Stores changes of the list of damaged blobs, in the order of these effects. The next run of the server gets the list in
+    /// [`remembering_damage`](super::DataServer::remembering_damage). If that fails, a read or a scrub finds the damage again.
+    KeepDamage {
+        /// The blobs to add.
+        found: Vec<BlobId>,
+        /// The blobs to remove.
+        gone: Vec<BlobId>,
+    },
     /// Measures the space on the disk. Completed by [`DataInput::SpaceMeasured`].
     MeasureSpace {
         /// Id of this measurement.

@@ -1,3 +1,4 @@
+use alloc::collections::BTreeSet;
 use alloc::string::ToString as _;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -25,13 +26,15 @@ const CHECKSUM: Checksum = Checksum::new([7; 32]);
 struct Bench {
     server: DataServer,
     now: Instant,
+    /// The list of damaged blobs on the disk.
+    saved_damage: BTreeSet<BlobId>,
 }
 
 impl Bench {
     fn new() -> Self {
         let address = "127.0.0.1:7501".parse().unwrap();
         let server = DataServer::new(DataConfig::default(), address, Incarnation::new(1), ROOM).unwrap();
-        Self { server, now: Instant::START }
+        Self { server, now: Instant::START, saved_damage: BTreeSet::new() }
     }
 
     fn up() -> Self {
@@ -43,7 +46,16 @@ impl Bench {
     fn feed(&mut self, input: DataInput) -> Vec<DataEffect> {
         let mut effects = Effects::new();
         self.server.handle(self.now, input, &mut effects);
-        effects.drain().collect()
+        let mut others = Vec::new();
+        for effect in effects.drain() {
+            if let DataEffect::KeepDamage { found, gone } = effect {
+                self.saved_damage.extend(found);
+                self.saved_damage.retain(|blob| !gone.contains(blob));
+            } else {
+                others.push(effect);
+            }
+        }
+        others
     }
 
     fn request(&mut self, number: u64, operation: DataOperation) -> Vec<DataEffect> {

@@ -77,7 +77,7 @@ impl DataServer {
                 // The blob may be visible now but gone after a power failure. Mark it as damaged, so that no other copy
                 // is removed because of it.
                 if let (DiskFailure::Write { .. }, Some(blob)) = (failure, blob) {
-                    self.damaged.found(blob);
+                    self.damaged.add_without_saving(blob);
                 }
             }
             (Ok(()), Some(blob)) => self.damaged.gone(blob),

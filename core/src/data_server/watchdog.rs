@@ -50,6 +50,7 @@ impl Watchdog {
             | DataEffect::FindFiles { .. }
             | DataEffect::ReadPart { .. }
             | DataEffect::KeepScrub { .. }
+            | DataEffect::KeepDamage { .. }
             | DataEffect::Respond { .. } => {}
         }
     }

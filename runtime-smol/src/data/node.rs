@@ -72,6 +72,9 @@ impl Kind for Node {
             DataEffect::KeepScrub { record } => engine.run_in_background(move |engine| async move {
                 engine.own.store.keep_scrub(&record);
             }),
+            DataEffect::KeepDamage { found, gone } => engine.run_in_background(move |engine| async move {
+                engine.own.store.keep_damage(&found, &gone).await;
+            }),
             DataEffect::MeasureSpace { measurement } => engine.run_in_background(move |engine| async move {
                 let measured =
                     engine.own.store.unblock(|store| Ok((store.writable_space()?, store.lacks_inodes()))).await;

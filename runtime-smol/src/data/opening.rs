@@ -78,6 +78,7 @@ impl Opening {
         let batches = Batches::new(self.client, self.config.max_requests);
         let machine = Machine::new(self.config, self.address, fresh_incarnation(), space)?.having_lost(lost_bytes);
         let machine = machine.scrubbed(store.scrub_record()).scrubbing_for(store.scrub_age());
+        let machine = machine.remembering_damage(store.damaged_places());
         let mut machine = machine.draining(store.is_draining()).measuring_from_start();
         match self.machine.or_else(hardware::machine) {
             Some(name) => {

@@ -270,6 +270,7 @@ impl RequestTask<'_> {
                 | DataEffect::FindFiles { .. }
                 | DataEffect::ReadPart { .. }
                 | DataEffect::KeepScrub { .. }
+                | DataEffect::KeepDamage { .. }
                 | DataEffect::MeasureSpace { .. } => {
                     unreachable!("these effects belong to no client's connection and are carried out by the node")
                 }

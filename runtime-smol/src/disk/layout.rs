@@ -6,6 +6,7 @@
 //! ROOT/stamp-<digits>[-<bytes>]      tells this state of the folder from copies of others; see `layout/stamp.rs`
 //! ROOT/draining                      exists while the server is being drained
 //! ROOT/scrub.json                    the progress of the current scrub, or the end of the last one
+//! ROOT/damaged/<blob id>             an empty file for each blob that was found damaged, until it is replaced or removed
 //! ROOT/catalogs/<id>                 the last commits to a catalog; see `disk/catalogs.rs`
 //! ROOT/segments/                     blobs with a description and up to 260 KiB, and their index; see `disk/packed.rs`
 //! ROOT/incoming/<number>             uploads in progress; removed at the start
@@ -28,6 +29,7 @@
 //! mount point after its file system was unmounted. Nor does it create a new store in a mount point whose disk is not
 //! mounted (`layout/mount.rs`).
 
+mod damage;
 mod draining;
 mod format_file;
 mod mount;
@@ -44,6 +46,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use lode_core::data_server::scrub::ScrubRecord;
+use lode_core::object::BlobId;
 use lode_core::redundancy::space::Space;
 use rustix::fs::{AtFlags, Mode, OFlags, StatVfs};
 use rustix::io::Errno;
@@ -308,6 +311,22 @@ impl Layout {
     /// Saves the progress of a scrub.
     pub(super) fn keep_scrub(&self, record: &ScrubRecord) -> Result<(), StoreError> {
         scrubbed::keep(&self.root, record)
+    }
+
+    /// The blobs that are saved as damaged.
+    pub(super) fn damaged_blobs(&self) -> Result<Vec<BlobId>, StoreError> {
+        damage::read(&self.root)
+    }
+
+    /// Changes the list of damaged blobs, without a sync.
+    pub(super) fn keep_damage(&self, found: &[BlobId], gone: &[BlobId]) -> Result<(), StoreError> {
+        // After an unmount, the path leads into the mount point.
+        self.check_place()?;
+        damage::change(&self.root, found, gone)
+    }
+
+    pub(super) fn sync_damage(&self) -> Result<(), StoreError> {
+        damage::sync(&self.root)
     }
 
     /// Checks that the folders we hold open are still at their paths. Reads and writes through the open descriptors

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use lode_core::base::name::ObjectName;
 use lode_core::data_server::scrub::{SCRUB_PACKED, ScrubPart, ScrubPlace, ScrubRecord};
+use lode_core::object::BlobId;
 use rustix::fs::Dir;
 use rustix::io::Errno;
 
@@ -80,13 +81,44 @@ impl BlobStore {
                                     repeated");
         }
     }
+
+    /// The files of the blobs that are saved as damaged. If the list cannot be read, it only logs a warning.
+    pub(crate) fn damaged_places(&self) -> Vec<ScrubPlace> {
+        let blobs = self.shared.layout.damaged_blobs().unwrap_or_else(|error| {
+            tracing::warn!(%error, "the list of damaged blobs cannot be read; run `lode scrub` to find them again");
+            Vec::new()
+        });
+        let place = |blob: BlobId| {
+            let is_packed = self.shared.packed.find(blob).is_some();
+            let folder = if is_packed { SCRUB_PACKED } else { number_of(FolderId::of_blob(blob)) };
+            ScrubPlace { folder, file: blob.to_string() }
+        };
+        blobs.into_iter().map(place).collect()
+    }
+
+    /// Saves changes of the list of damaged blobs. If that fails, it only logs a warning.
+    pub(crate) async fn keep_damage(&self, found: &[BlobId], gone: &[BlobId]) {
+        // The pool could reorder two changes of one blob, so only the sync runs there.
+        let mut outcome = self.shared.layout.keep_damage(found, gone);
+        if outcome.is_ok() && !found.is_empty() {
+            outcome = self.shared.on_pool(|shared| shared.layout.sync_damage()).await;
+        }
+        if let Err(error) = outcome {
+            tracing::warn!(%error, "the list of damaged blobs could not be saved; run `lode scrub` after the next restart");
+        }
+    }
+}
+
+/// The number of a folder in a [`ScrubPlace`].
+fn number_of(folder: FolderId) -> u16 {
+    u16::try_from(folder.index()).unwrap_or(u16::MAX)
 }
 
 fn find(layout: &Layout, after: Option<&ScrubPlace>, limit: usize) -> Result<Vec<ScrubPlace>, StoreError> {
     let first = after.map_or(0, |after| usize::from(after.folder));
     let mut found = Vec::new();
     for folder in (first..FolderId::COUNT).filter_map(FolderId::of_index) {
-        let number = u16::try_from(folder.index()).unwrap_or(u16::MAX);
+        let number = number_of(folder);
         let after = after.filter(|after| after.folder == number).map(|after| after.file.as_str());
         // An error of a folder is reported when its files would be read. The files of all other folders must still be
         // found.

@@ -109,6 +109,52 @@ fn a_corrupt_only_copy_is_never_returned_as_the_object() {
 }
 
 #[test]
+fn damage_is_remembered_after_a_restart_until_it_is_repaired_or_deleted() {
+    let mut store = store::start(1);
+    let s3 = store.s3_client();
+    let _ = s3.put("/photos/large", &content::bytes("large", 1 << 20)).expect(200);
+    let _ = s3.put("/photos/packed", b"the content of a small object").expect(200);
+    // A start would take damage in a segment's last record for an interrupted write.
+    let _ = s3.put("/photos/intact", b"intact").expect(200);
+    store.stop();
+
+    let data = store.folders[0].join("lode.sys/data");
+    let (large, _) = folder::files(&data.join("blobs")).into_iter().find(|(_, size)| *size >= 1 << 20).unwrap();
+    let intact = fs::read(&large).unwrap();
+    fs::File::options().write(true).open(&large).unwrap().write_all_at(b"corruption", 500_000).unwrap();
+    let (_, segment) = folder::segments(&data).pop_first().unwrap();
+    let offset = fs::read(&segment).unwrap().windows(12).position(|bytes| bytes == b"small object").unwrap();
+    fs::File::options().write(true).open(segment).unwrap().write_all_at(b"rot", offset as u64).unwrap();
+
+    store.start();
+    let status: serde_json::Value = serde_json::from_slice(&store.lode(&["status", "--json"]).stdout).unwrap();
+    let disk = status["data_servers"][0]["address"].as_str().unwrap();
+    assert!(!store.lode(&["scrub", disk]).status.success());
+    store.process().kill();
+    store.start();
+    let unreadable = store.lode(&["unreadable"]);
+    let listed = String::from_utf8_lossy(&unreadable.stdout);
+    assert_eq!(unreadable.status.code(), Some(5), "{listed}");
+    assert!(listed.contains("s3://photos/large\n") && listed.contains("s3://photos/packed\n"), "{listed}");
+    assert!(store.findings().unwrap().iter().any(|finding| finding["cause"] == "disk_rots"));
+
+    // The first copy check begins ten seconds after a start.
+    if extent::some_or_all(false, true) {
+        store.await_cause("objects_unreadable");
+    }
+
+    let _ = s3.delete("/photos/packed").expect(204);
+    store.stop();
+    fs::write(&large, intact).unwrap();
+    store.start();
+    wait::until_true(wait::LIMIT, "the repaired file is read again", || store.lode(&["unreadable"]).status.success());
+    content::assert_same(&s3.get("/photos/large").expect(200).body, &content::bytes("large", 1 << 20), "large");
+    if extent::some_or_all(false, true) {
+        store.await_health();
+    }
+}
+
+#[test]
 fn a_segment_that_was_truncated_while_the_server_was_stopped_is_reported() {
     let mut store = store::start(3);
     put_samples(&store, "kept");

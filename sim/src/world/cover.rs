@@ -177,6 +177,8 @@ impl World<'_> {
             DataEffect::FindFiles { .. } => Point::DataFindFiles,
             DataEffect::ReadPart { .. } => Point::DataReadPart,
             DataEffect::KeepScrub { .. } => Point::DataKeepScrub,
+            // This follows each finding of damage, and those have their own points.
+            DataEffect::KeepDamage { .. } => return,
             DataEffect::MeasureSpace { .. } => Point::DataMeasure,
             DataEffect::Respond { .. } => Point::DataRespond,
         });

@@ -124,12 +124,14 @@ impl World<'_> {
         let incarnation = self.fresh_incarnation(node);
         let (config, address) = (self.data_config_of(node), self.address_of(node));
         let ((scrub, scrub_age), hardware) = (self.kept_scrub(node), self.hardware_of(node));
+        let damaged = self.kept_damage(node);
         let Some(data) = self.data_mut(node) else { return };
         data.disk.temporary.clear();
         data.labels_to_come.clear();
         let (space, draining) = (data.disk.space(), data.disk.draining);
         let machine = DataServer::new(config, address, incarnation, space).ok();
         let machine = machine.map(|machine| hardware.into_iter().fold(machine, DataServer::running_on));
+        let machine = machine.map(|machine| machine.remembering_damage(damaged));
         data.machine = machine.map(|machine| machine.draining(draining).scrubbed(scrub).scrubbing_for(scrub_age));
         data.tasks.clear();
         (data.beats, data.last_beat, data.bus_came) = (0, None, None);
@@ -247,6 +249,7 @@ impl World<'_> {
                 self.disk_works_much(node, BulkStep::ReadPart { read, place, from });
             }
             DataEffect::KeepScrub { record } => self.keep_scrub(node, record),
+            DataEffect::KeepDamage { found, gone } => self.keep_damage(node, found, &gone),
             DataEffect::MeasureSpace { measurement } => self.disk_works(node, DiskStep::Measured { measurement }),
             DataEffect::Respond { request, response } => self.respond_data(node, request, response),
         }

@@ -4,7 +4,7 @@
 //! file, sync it, rename it into place (now it is visible), and sync the folder (now it is durable). Each step can
 //! fail, and the process can be killed or lose power between any two of them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use lode_core::base::id::{OperationId, RequestId};
@@ -177,6 +177,8 @@ pub(crate) struct Disk {
     pub(crate) commits: BTreeMap<CatalogId, Vec<BlobId>>,
     /// The saved scrub progress, and when that scrub began or ended, by the server's wall clock.
     pub(crate) scrub: Option<(ScrubRecord, i64)>,
+    /// The blobs that the server has saved as damaged.
+    pub(crate) saved_damage: BTreeSet<BlobId>,
 }
 
 impl Disk {

@@ -279,6 +279,7 @@ pub(crate) fn data_effect(effect: &DataEffect) -> String {
         DataEffect::FindFiles { .. } => "find files to scrub".to_owned(),
         DataEffect::ReadPart { place, from, .. } => format!("scrub {} from byte {from} on", place.file),
         DataEffect::KeepScrub { .. } => "save the progress of the scrub".to_owned(),
+        DataEffect::KeepDamage { .. } => "save the list of damaged blobs".to_owned(),
         DataEffect::MeasureSpace { .. } => "measure the space".to_owned(),
         DataEffect::Respond { request, response } => match response {
             DataResponse::Stored { .. } => format!("answer request {}: 200 stored", request.0),

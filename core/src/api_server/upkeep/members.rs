@@ -147,7 +147,11 @@ impl Tasks {
     /// catalog's list. Then only a count misses it, and only a sweep finds it.
     fn follow_damage(&mut self, server: &ServerAddress, context: &mut UpkeepContext<'_>) {
         if context.live(server).is_none_or(|member| member.damaged_blobs() == 0) {
-            context.state.damaged.remove(server);
+            // The damaged copies may have turned out to be intact, so that no repair starts a new count.
+            let had_damage = context.state.damaged.remove(server).is_some();
+            if had_damage && self.check.last().is_some_and(|last| last.tally.short > 0) {
+                self.check.figures_change(context.now);
+            }
             return;
         }
         let now = context.now;

@@ -94,6 +94,7 @@ fn a_blob_that_was_found_damaged_is_not_held_until_it_is_stored_anew_or_removed(
         let name = blob(1).name();
         let info = Ok(Some(BlobInfo { size_bytes: 3, checksum: CHECKSUM }));
         read(&mut bench, 1, &name, corrupt());
+        assert_eq!(bench.saved_damage, [blob(1)].into());
         assert_eq!(answers_locate(&mut bench, &name, info.clone()), Some(Held::No));
         let head = Selection { head_only: true, ..Selection::default() };
         let operation = DataOperation::Get { name: name.clone(), selection: head };
@@ -109,8 +110,29 @@ fn a_blob_that_was_found_damaged_is_not_held_until_it_is_stored_anew_or_removed(
             assert_eq!(answers_locate(&mut bench, &name, info.clone()), Some(Held::No), "not before it is durable");
             bench.feed(DataInput::Committed { commit: *commit, outcome: Ok(()) });
         }
-        assert!(bench.server.damaged.is_empty());
+        assert!(bench.server.damaged.is_empty() && bench.saved_damage.is_empty());
         assert!(matches!(answers_locate(&mut bench, &name, info), Some(Held::Yes { .. })));
+    }
+}
+
+#[test]
+fn the_damage_of_an_earlier_run_counts_until_the_whole_blob_was_read_or_is_gone() {
+    let part = |more| Ok(Some(ScrubPart { bytes: 7, more }));
+    let unreadable = Err(DiskFailure::Read { reason: "EIO".to_string() });
+    for (last_part, is_damaged) in [(Err(corrupt()), true), (unreadable, true), (part(false), false), (Ok(None), false)]
+    {
+        let mut bench = Bench::new();
+        bench.saved_damage.insert(blob(1));
+        bench.server = bench.server.remembering_damage(vec![ScrubPlace { folder: 256, file: blob(1).to_string() }]);
+        let effects = bench.feed(DataInput::DeadlineReached);
+        let [DataEffect::ReadPart { read, from: 0, .. }] = effects.as_slice() else { panic!("{effects:?}") };
+        let effects = bench.feed(DataInput::PartRead { read: *read, outcome: part(true) });
+        let [DataEffect::ReadPart { read, from: 7, .. }] = effects.as_slice() else { panic!("{effects:?}") };
+        assert_eq!(held(&mut bench, 1, &[1]).1, []);
+        assert_eq!(bench.feed(DataInput::PartRead { read: *read, outcome: last_part }), []);
+        assert_eq!(held(&mut bench, 2, &[1]).1.is_empty(), is_damaged);
+        assert_eq!(bench.saved_damage.contains(&blob(1)), is_damaged);
+        assert_eq!(bench.server.rotten_blobs(), u64::from(is_damaged));
     }
 }
 

@@ -224,6 +224,7 @@ pub(super) fn completion(effect: &DataEffect, reader: &mut Reader<'_>) -> DataIn
         | DataEffect::Discard { .. }
         | DataEffect::Label { .. }
         | DataEffect::KeepScrub { .. }
+        | DataEffect::KeepDamage { .. }
         | DataEffect::Respond { .. } => panic!("nothing completes {effect:?}"),
     }
 }

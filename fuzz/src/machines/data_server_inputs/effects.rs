@@ -35,6 +35,7 @@ pub(super) const fn request_of(effect: &DataEffect) -> Option<RequestId> {
         | DataEffect::FindFiles { .. }
         | DataEffect::ReadPart { .. }
         | DataEffect::KeepScrub { .. }
+        | DataEffect::KeepDamage { .. }
         | DataEffect::MeasureSpace { .. } => None,
     }
 }
@@ -88,7 +89,7 @@ impl Driver {
                 assert!((1..=MAX_BLOBS_AT_A_TIME).contains(&blobs.len()), "{} labels", blobs.len());
                 return;
             }
-            DataEffect::KeepScrub { .. } => return,
+            DataEffect::KeepScrub { .. } | DataEffect::KeepDamage { .. } => return,
             DataEffect::FindFiles { find, .. } => {
                 self.use_id(*find);
                 self.scrubbing = None;

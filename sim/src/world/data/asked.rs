@@ -202,6 +202,19 @@ impl World<'_> {
         Ok(Some(ScrubPart { bytes: left_bytes.min(PART_BYTES), more: left_bytes > PART_BYTES }))
     }
 
+    pub(super) fn keep_damage(&mut self, node: Node, found: Vec<BlobId>, gone: &[BlobId]) {
+        if let Some(data) = self.data_mut(node) {
+            data.disk.saved_damage.extend(found);
+            data.disk.saved_damage.retain(|blob| !gone.contains(blob));
+        }
+    }
+
+    /// The files of the blobs that an earlier run of the process has saved as damaged.
+    pub(super) fn kept_damage(&self, node: Node) -> Vec<ScrubPlace> {
+        let blobs = self.data(node).into_iter().flat_map(|data| &data.disk.saved_damage);
+        blobs.map(|blob| ScrubPlace { folder: FOLDER, file: blob.to_string() }).collect()
+    }
+
     pub(super) fn keep_scrub(&mut self, node: Node, record: ScrubRecord) {
         let wall_us = self.wall_us(node);
         if let Some(data) = self.data_mut(node) {

@@ -284,6 +284,7 @@ pub(super) fn data_effect(value: &DataEffect) -> &'static str {
         DataEffect::FindFiles { find: _, after: _ } => "FindFiles",
         DataEffect::ReadPart { read: _, place: _, from: _ } => "ReadPart",
         DataEffect::KeepScrub { record: _ } => "KeepScrub",
+        DataEffect::KeepDamage { found: _, gone: _ } => "KeepDamage",
         DataEffect::MeasureSpace { measurement: _ } => "MeasureSpace",
         DataEffect::Respond { request: _, response: _ } => "Respond",
     }
