@@ -128,7 +128,6 @@ pub use self::admission::{Admission, Arrival, Rejection};
 #[doc(hidden)]
 pub use self::archive::{Archive, ArchiveCheck, ArchiveEntry};
 pub use self::auth::{Login, Proof};
-#[doc(hidden)]
 pub use self::census::BucketUsage;
 #[doc(hidden)]
 pub use self::change_log::UnknownOutcome;

@@ -194,20 +194,25 @@ class Buckets(Browsing):
         self.s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
         for key, size in [("<b>&/inner/a", 4096), ("<b>&/inner/a", 1024), ("<b>&/b", 2048), ("top", 10)]:
             self.server.put(bucket, key, bytes(size))
+        upload = self.s3.create_multipart_upload(Bucket=bucket, Key="erased/part")["UploadId"]
+        self.s3.upload_part(Bucket=bucket, Key="erased/part", UploadId=upload, PartNumber=1, Body=bytes(1024))
         self.log_in(page_of(bucket, "space"))
         cells = self.main.locator("tbody td")
-        expect(self.row("<b>&/").get_by_role("cell")).to_have_text(["<b>&/", "2", "3 KiB", "4 KiB", "0 B", "7 KiB"])
-        expect(self.row("erased/").get_by_role("cell")).to_have_text(["erased/", "0", "0 B", "0 B", "3 KiB", "3 KiB"])
+        expect(self.row("<b>&/").get_by_role("cell")).to_have_text(["<b>&/", "2", "3 KiB", "4 KiB", "0 B", "0 B", "7 KiB"])
+        expect(self.row("erased/").get_by_role("cell")).to_have_text(["erased/", "0", "0 B", "0 B", "1 KiB", "3 KiB", "4 KiB"])
         expect(cells.first).to_have_text("<b>&/")
         self.check("space")
         self.link("<b>&/").click()
         expect(self.main.locator("tbody .entry")).to_have_text(["inner/", "Objects outside the subfolders"])
         expect(cells.last).to_have_text("2 KiB")
+        self.link("Buckets").first.click()
+        expect(self.row(bucket).get_by_role("cell").nth(1)).to_have_text("3+ 1 old version+ 1 unfinished upload")
 
     def test_a_long_count_shows_progress_and_can_be_stopped(self):
         # A bucket that takes several pages would take minutes to fill.
         folder = {"name": "logs/", "objects": 1000, "bytes": MIB, "old_versions": 0, "old_bytes": 0, "kept_versions": 0, "kept_bytes": 0}
-        first = {"folders": [folder], "scanned": 1000, "bucket_versions": 2000, "counts_kept": True, "next": "second"}
+        folder |= {"uploads": 0, "upload_bytes": 0}
+        first = {"folders": [folder], "scanned": 1000, "bucket_versions": 2000, "counts_kept": True, "counts_uploads": True, "next": "second"}
         last = {**first, "bucket_versions": None, "next": None}
         self.page.route(lambda url: "folder-sizes" in url, lambda route: route.fulfill(json=first))
         # The second page never arrives.

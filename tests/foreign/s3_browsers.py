@@ -205,7 +205,7 @@ class Quotas(WithBucket):
         part = self.s3.upload_part(Bucket=self.bucket, **upload, PartNumber=1, Body=b"x" * 90_000)
         self.refused("QuotaExceeded", self.s3.put_object, Key="c", Body=b"x" * 50_000)
         row = next(line for line in lode("bucket", "list").splitlines() if line.startswith(self.bucket))
-        self.assertEqual(row.split()[1:6], ["2", "966.8", "KiB", "976.6", "KiB"])
+        self.assertEqual(row.split()[1:8], ["2", "0", "1", "966.8", "KiB", "976.6", "KiB"])
         parts = {"Parts": [{"PartNumber": 1, "ETag": part["ETag"]}]}
         self.s3.complete_multipart_upload(Bucket=self.bucket, **upload, MultipartUpload=parts)
         self.s3.delete_object(Bucket=self.bucket, Key="a")

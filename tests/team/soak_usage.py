@@ -15,7 +15,6 @@ from soak_load import KIB, MIB
 DISKS = 6
 # The number of copies of the catalog, and of small blobs, on six disks.
 COPIES = 3
-LOG_BUCKET = "lode.buckets"
 
 # Two things grow throughout the run by design, and no option shortens them: the change log records each removed version for
 # 30 days, and the catalog has a row for each of these entries. These are their limits per change of an object, for one copy.
@@ -113,9 +112,9 @@ def disk_use(store: Store) -> DiskUse:
     return DiskUse(data, catalog, other)
 
 
-def bucket_metric(store: Store, name: str, bucket: str) -> int:
-    match = re.search(rf'^lode_bucket_{name}{{bucket="{re.escape(bucket)}"}} (\d+)$', metrics(store), re.MULTILINE)
-    assert match, f"there is no metric lode_bucket_{name} for {bucket}"
+def change_log_metric(store: Store, name: str) -> int:
+    match = re.search(rf"^lode_change_log_{name} (\d+)$", metrics(store), re.MULTILINE)
+    assert match, f"there is no metric lode_change_log_{name}"
     return int(match[1])
 
 
@@ -124,7 +123,7 @@ def measure(store: Store, seconds: float, operations: int, changes: int) -> Samp
     process = Path(f"/proc/{store.child.pid}")
     status = {name: int(value) for name, value in re.findall(r"^(\w+):\s+(\d+)", (process / "status").read_text(), re.MULTILINE)}
     disks = disk_use(store)
-    change_log = COPIES * bucket_metric(store, "size_bytes", LOG_BUCKET)
+    change_log = COPIES * change_log_metric(store, "bytes")
     return Sample(
         seconds=seconds,
         operations=operations,
@@ -206,7 +205,7 @@ def most_leftover_bytes(sample: Sample, batches: int) -> int:
 def leftovers(store: Store, sample: Sample, key_count: int, upload_count: int) -> list[str]:
     """What the store still holds, and should not, after everything was deleted."""
     problems = []
-    batches = bucket_metric(store, "objects", LOG_BUCKET)
+    batches = change_log_metric(store, "versions")
     if sample.objects > (limit := most_leftover_bytes(sample, batches)):
         problems.append(f"segments and blob files take {sample.objects} bytes besides the change log, above {limit}")
     if sample.change_log > (limit := COPIES * LOG_BYTES_PER_CHANGE * sample.changes):

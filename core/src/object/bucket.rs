@@ -107,12 +107,17 @@ pub enum BucketError {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct BucketSize {
+    /// The number of versions, current and old.
     pub objects: u64,
     /// The length of all contents together, at most 2^63 - 1. Each object counts with its full length, even if it shares
     /// [extents](crate::catalog::extents) with others. The parts of open uploads count, too.
     pub bytes: u64,
     /// The most bytes that the bucket may hold, if it has a quota.
     pub quota_bytes: Option<u64>,
+    /// The number of open uploads. This and `upload_bytes` are filled in only in the list of all buckets' sizes.
+    pub uploads: u64,
+    /// How much of `bytes` the parts of open uploads take.
+    pub upload_bytes: u64,
 }
 
 impl BucketSize {
@@ -122,7 +127,19 @@ impl BucketSize {
         const MOST: u64 = i64::MAX.cast_unsigned();
         let is_more = bytes > MOST as u128;
         #[allow(clippy::cast_possible_truncation, reason = "it was compared")]
-        Self { objects, bytes: if is_more { MOST } else { bytes as u64 }, quota_bytes: None }
+        Self {
+            objects,
+            bytes: if is_more { MOST } else { bytes as u64 },
+            quota_bytes: None,
+            uploads: 0,
+            upload_bytes: 0,
+        }
+    }
+
+    /// Adds the number of open uploads, and the length of their parts.
+    #[must_use]
+    pub const fn with_uploads(self, uploads: u64, bytes: u128) -> Self {
+        Self { uploads, upload_bytes: Self::new(0, bytes).bytes, ..self }
     }
 }
 

@@ -1,8 +1,8 @@
-//! Counts the current objects of buckets that keep old versions, for MinIO's clients and dashboards.
+//! Counts the current objects of buckets that keep old versions. All figures of buckets that Lode shows come from here.
 //!
 //! The catalog counts only versions. To tell objects from those, a bucket must be listed, and that is called its *census*. Each caller
-//! spends a limited time on it, and gets the last complete result. A small bucket is counted anew for each caller. A large one takes
-//! several calls, and is counted again only after ten times as long as its census has cost.
+//! spends a limited time on it, and gets the last complete result. A large bucket takes several calls, and is counted again only
+//! after ten times as long as its census has cost. A caller that asks often can accept a result of some age.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -28,24 +28,41 @@ const REST_FACTOR: u32 = 10;
 #[derive(Debug, Clone, Copy, Default)]
 #[non_exhaustive]
 pub struct BucketUsage {
-    /// The number of current objects. Until the first census is complete, old versions that it has not reached count, too.
+    /// The number of current objects.
     pub objects: u64,
     /// This includes the current versions, but no delete markers.
     pub versions: u64,
     pub delete_markers: u64,
-    /// The size of all versions.
+    /// The number of unfinished multipart uploads.
+    pub uploads: u64,
+    /// The size of all versions, and of the parts of unfinished uploads. The quota limits this.
     pub bytes: u64,
+    /// How much of `bytes` those parts take.
+    pub upload_bytes: u64,
     pub quota_bytes: Option<u64>,
+    /// Whether the census has not finished. `objects` is then an earlier result, or includes the old versions that the first census
+    /// has not reached.
+    pub is_estimate: bool,
 }
 
 pub(super) type Censuses = BTreeMap<BucketId, Census>;
 
 #[derive(Clone, Default)]
 pub(super) struct Census {
-    complete: Option<Found>,
+    complete: Option<Complete>,
+    /// Whether a caller has found that result too old, and the next one is not complete.
+    is_due: bool,
     running: Running,
     /// The bucket whose turn is oldest goes first, so that all get their share of the callers' time.
     next_turn: Instant,
+}
+
+#[derive(Clone, Copy)]
+struct Complete {
+    found: Found,
+    at: Instant,
+    /// Whether the bucket fitted on one page.
+    is_small: bool,
 }
 
 #[derive(Clone, Default)]
@@ -63,16 +80,26 @@ struct Found {
 }
 
 impl Census {
+    /// Whether the last result is too old for a caller.
+    fn is_outdated(&self, size: &BucketSize, now: Instant, max_age: Duration) -> bool {
+        let Some(Complete { found, at, is_small }) = self.complete else { return true };
+        let has_changed = found.objects + found.old_versions != size.objects;
+        self.next_turn <= now && (now - at >= max_age || (is_small && has_changed))
+    }
+
     fn usage(&self, size: &BucketSize) -> BucketUsage {
-        let found = self.complete.unwrap_or(self.running.found);
+        let found = self.complete.map_or(self.running.found, |complete| complete.found);
         let objects =
             if self.complete.is_some() { found.objects } else { size.objects.saturating_sub(found.old_versions) };
         BucketUsage {
             objects: objects.min(size.objects),
             versions: size.objects,
             delete_markers: found.delete_markers,
+            uploads: size.uploads,
             bytes: size.bytes,
+            upload_bytes: size.upload_bytes,
             quota_bytes: size.quota_bytes,
+            is_estimate: self.is_due,
         }
     }
 }
@@ -94,7 +121,19 @@ impl Service {
     /// If the catalog fails.
     #[doc(hidden)]
     pub async fn bucket_usage(&self) -> Result<BTreeMap<Bucket, BucketUsage>, S3Error> {
-        let sizes = self.listed_sizes().await?;
+        self.usage_of(self.listed_sizes().await?, Duration::ZERO).await
+    }
+
+    /// What the buckets with these sizes hold. Pass those of all buckets, because the censuses of others are forgotten. The
+    /// number of objects may be `max_age` old. This may take half a second.
+    ///
+    /// # Errors
+    /// If the catalog fails.
+    pub async fn usage_of(
+        &self,
+        sizes: BTreeMap<Bucket, BucketSize>,
+        max_age: Duration,
+    ) -> Result<BTreeMap<Bucket, BucketUsage>, S3Error> {
         let mut records = self.query(query::bucket_records(None)).await?;
         records.retain(|record| record.retention != Retention::Old(0) && sizes.contains_key(&record.bucket));
         let mut known = self.host.state(|state| state.censuses.clone());
@@ -104,7 +143,9 @@ impl Service {
 
         let deadline = self.host.now() + BUDGET;
         for (census, id) in &mut censuses {
-            if census.next_turn <= self.host.now() && self.host.now() < deadline {
+            let now = self.host.now();
+            census.is_due |= sizes.get(&id.bucket).is_some_and(|size| census.is_outdated(size, now, max_age));
+            if census.is_due && now < deadline {
                 self.continue_census(&id.bucket, census, deadline).await?;
             }
         }
@@ -140,7 +181,8 @@ impl Service {
             census.next_turn = now;
             if census.running.after.is_none() {
                 let Running { found, cost, .. } = core::mem::take(&mut census.running);
-                census.complete = Some(found);
+                census.complete = Some(Complete { found, at: now, is_small: is_first_page });
+                census.is_due = false;
                 if !is_first_page {
                     census.next_turn = now + (cost + (now - began)) * REST_FACTOR;
                 }

@@ -42,7 +42,7 @@ import { Failure, call, repeat } from "../lib/http.js";
  * @property {{ address: string, uptime_ms: number, obstacle: string | null, heartbeat_period_ms: number, expiry_ms: number }} api
  * @property {{ state: string, broker?: string | null }} bus
  * @property {{ place: string, trouble: string | null, warning: string | null, is_lost: boolean, is_stale: boolean } & import("./catalog.js").CatalogCopies | null} catalog
- * @property {{ used_bytes: number | null, objects: number | null, usable_bytes: number, free_bytes: number, copies: number, code: string | null }} space
+ * @property {{ used_bytes: number | null, objects: number | null, versions: number | null, uploads: number | null, estimated: boolean, usable_bytes: number, free_bytes: number, copies: number, code: string | null }} space
  * @property {import("./redundancy.js").Redundancy | null} redundancy
  * @property {{ disks: number, machines: number, zones: number | null } | null} survives
  * @property {{ warning: string } | null} shortfall

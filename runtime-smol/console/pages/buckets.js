@@ -1,5 +1,6 @@
 // The list of buckets.
 
+import { besideObjects, objectCount } from "../buckets/contents.js";
 import { deletedBuckets, lengthOf, readWindows, shortening, windowOffer } from "../history/windows.js";
 import { bucketPage } from "../lib/address.js";
 import { may as mayAdminister, placesOf } from "../lib/admin.js";
@@ -12,7 +13,7 @@ import { MOST_QUESTIONS, rights, s3, target, text, unless, xml } from "../lib/s3
 import { badge, button, empty, gauge, heading, table } from "../lib/widgets.js";
 
 /** @typedef {import("../app.js").Page} Page */
-/** @typedef {{ name: string, objects: number, bytes: number, quota?: number }} Size */
+/** @typedef {import("../buckets/contents.js").Contents & { name: string, bytes: number, quota?: number }} Size */
 /** @typedef {{ name: string, public?: boolean, old_versions: number | "unlimited" }} Settings */
 
 /** More rows make the page slow. The filter finds the others. */
@@ -58,7 +59,7 @@ export async function open(page) {
     const title = h("div", { class: "entry" }, h("a", { href: bucketPage(name) }, icon("bucket"), name), marks);
     return [
       title,
-      ...(isOperator(session) ? [held ? number(held.objects) : "–", [held ? usage(held) : "–", kept]] : []),
+      ...(isOperator(session) ? [held ? contents(held) : "–", [held ? usage(held) : "–", kept]] : []),
       moment(created),
     ];
   };
@@ -106,6 +107,11 @@ async function mayCreateSome(session, existing, signal) {
   const free = [...names].filter((name) => name && !existing.some((other) => other.name === name)).slice(0, MOST_QUESTIONS);
   const may = await rights(Object.fromEntries(free.map((name) => [name, ["PUT", target(name)]])), signal);
   return Object.values(may).includes(true);
+}
+
+/** @param {Size} held */
+function contents(held) {
+  return [objectCount(held), besideObjects(held).map((text) => h("p", { class: "hint" }, `+ ${text}`))];
 }
 
 /** @param {Size} held */

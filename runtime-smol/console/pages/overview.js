@@ -1,5 +1,6 @@
 // The overview: whether all is well, the main figures, the cluster at work, and its traffic.
 
+import { besideObjects, objectCount } from "../buckets/contents.js";
 import { catalogTolerance } from "../cluster/catalog.js";
 import { charts } from "../cluster/charts.js";
 import { Picture, machinesOf } from "../cluster/picture.js";
@@ -7,7 +8,7 @@ import { serversOf, watchCluster } from "../cluster/state.js";
 import { verdict } from "../cluster/verdict.js";
 import { backupNotices, readBackupWarnings } from "../keys/warnings.js";
 import { fill, h, patch } from "../lib/dom.js";
-import { counted, number, size } from "../lib/format.js";
+import { counted, size } from "../lib/format.js";
 import { isOperator, isPlainInterfaceOpen } from "../lib/http.js";
 import { card, figure, gauge, heading, notice, withCode } from "../lib/widgets.js";
 
@@ -74,12 +75,14 @@ function openDoor({ api: { address } }) {
 
 /** @param {Cluster} cluster */
 function figures(cluster) {
-  const { used_bytes, objects, usable_bytes, free_bytes, copies, code } = cluster.space;
+  const { used_bytes, objects, versions, uploads, estimated, usable_bytes, free_bytes, copies, code } = cluster.space;
   const note = (/** @type {import("../lib/dom.js").Content} */ text) => h("span", { class: "muted" }, text);
   const [survived, limit] = survival(cluster);
   const ofCatalog = catalogTolerance(cluster.catalog);
   const full = usable_bytes && 1 - free_bytes / usable_bytes;
   const kept = cluster.undo?.reduce((sum, { kept }) => sum + kept.bytes, 0) ?? 0;
+  const contents = objects === null ? null : { objects, versions: versions ?? 0, uploads: uploads ?? 0, estimated };
+  const others = contents ? besideObjects(contents) : [];
   const begin = h("a", { href: "#/buckets" }, "Upload the first one");
   return h(
     "ul",
@@ -98,8 +101,8 @@ function figures(cluster) {
     ),
     figure(
       "Objects",
-      objects === null ? "–" : number(objects),
-      note(objects === 0 && !cluster.api.obstacle ? begin : "old versions included"),
+      contents ? objectCount(contents) : "–",
+      note(others.length ? `+ ${others.join(", ")}` : objects === 0 && !cluster.api.obstacle ? begin : "in all buckets"),
     ),
     figure("May fail without data loss", survived, note(limit), ofCatalog !== null && note(ofCatalog)),
   );

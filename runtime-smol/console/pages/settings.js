@@ -1,5 +1,6 @@
 // The settings of a bucket: size and quota, versioning, lock, encryption and website; and its deletion.
 
+import { besideObjects } from "../buckets/contents.js";
 import { showTab } from "../buckets/frame.js";
 import { websiteCard } from "../buckets/website.js";
 import { readWindows, shortening, windowCard } from "../history/windows.js";
@@ -78,7 +79,7 @@ async function usage({ bucket, signal, refresh }) {
     refresh();
   };
   const about = held
-    ? `${size(held.bytes)} in ${counted(held.objects, "object")}, old versions included.`
+    ? `${size(held.bytes)} in ${held.estimated ? "about " : ""}${[counted(held.objects, "object"), ...besideObjects(held)].join(", ")}.`
     : "The objects are being counted.";
   return card(
     "Size",

@@ -19,12 +19,13 @@ import { bar, button, empty, figure, messageOf, table } from "../lib/widgets.js"
  * @property {number} scanned How many versions this page covers.
  * @property {number | null} bucket_versions An estimate, which only the first page of a whole bucket has.
  * @property {boolean} counts_kept False if the session may not read the bucket's history.
+ * @property {boolean} counts_uploads False if the session may not list unfinished uploads.
  * @property {string | null} next
  */
 
-/** @typedef {{ scanned: number, expected: number | null, countsKept: boolean }} Progress */
+/** @typedef {{ scanned: number, expected: number | null, countsKept: boolean, countsUploads: boolean }} Progress */
 
-const AMOUNTS = /** @type {const} */ (["objects", "bytes", "old_versions", "old_bytes", "kept_versions", "kept_bytes"]);
+const AMOUNTS = /** @type {const} */ (["objects", "bytes", "old_versions", "old_bytes", "uploads", "upload_bytes", "kept_versions", "kept_bytes"]);
 
 /** Smaller folders share one row, because more rows make the page slow. */
 const MOST_ROWS = 200;
@@ -38,7 +39,7 @@ export async function open(page) {
   const folders = new Map();
   const shown = h("div", { class: "stack" });
   /** @type {Progress} */
-  const progress = { scanned: 0, expected: null, countsKept: true };
+  const progress = { scanned: 0, expected: null, countsKept: true, countsUploads: true };
   /** Where the count goes on. Null once it is complete. @type {string | null | undefined} */
   let next;
   /** It aborts the running count. Null while none runs. @type {AbortController | null} */
@@ -57,6 +58,7 @@ export async function open(page) {
     progress.scanned += found.scanned;
     progress.expected ??= found.bucket_versions;
     progress.countsKept = found.counts_kept;
+    progress.countsUploads = found.counts_uploads;
     next = found.next;
   };
   const countRest = async () => {
@@ -83,9 +85,9 @@ export async function open(page) {
     const total = sum(all);
     const control = button(running ? "Stop" : "Continue", toggle, { kind: "small" });
     const status = next !== null && statusLine(progress, Boolean(running), failure, control);
-    const none = next === null && empty("folder", "Nothing is stored here", "There are no objects and no versions.");
-    const listed = all.length ? folderTable(all, progress.countsKept, (folder) => addressOf(prefix + folder)) : none;
-    patch(shown, figures(total, progress.countsKept), h("div", { class: "card flush usage" }, h("div", {}, status), listed));
+    const none = next === null && empty("folder", "Nothing is stored here", "There are no objects, versions or unfinished uploads.");
+    const listed = all.length ? folderTable(all, progress, (folder) => addressOf(prefix + folder)) : none;
+    patch(shown, figures(total, progress), h("div", { class: "card flush usage" }, h("div", {}, status), listed));
   };
 
   // If the first page fails, as without permission, the console shows its usual page for a problem.
@@ -101,8 +103,8 @@ function sum(parts) {
 }
 
 /** @param {Usage} usage */
-function totalBytes({ bytes, old_bytes, kept_bytes }) {
-  return bytes + old_bytes + kept_bytes;
+function totalBytes({ bytes, old_bytes, upload_bytes, kept_bytes }) {
+  return bytes + old_bytes + upload_bytes + kept_bytes;
 }
 
 /** @param {Progress} progress @param {boolean} isRunning @param {string | null} failure @param {HTMLElement} control */
@@ -118,25 +120,28 @@ function statusLine({ scanned, expected }, isRunning, failure, control) {
   );
 }
 
-/** The colors of the dots are those of the bars in the table. @param {Usage} total @param {boolean} countsKept */
-function figures(total, countsKept) {
+/** The colors of the dots are those of the bars in the table. @param {Usage} total @param {Progress} progress */
+function figures(total, { countsKept, countsUploads }) {
   const note = (/** @type {string} */ text) => h("span", { class: "muted" }, text);
   /** @param {string} title @param {string} tone */
   const marked = (title, tone) => [h("i", { class: `dot ${tone}` }), " ", title];
   return h(
     "ul",
-    { class: "figures" },
+    { class: "figures five" },
     figure("Total", size(totalBytes(total)), note("before copies and parity")),
     figure(marked("Current", "first"), size(total.bytes), note(counted(total.objects, "object"))),
     figure(marked("Old versions", "second"), size(total.old_bytes), note(counted(total.old_versions, "version"))),
+    countsUploads
+      ? figure(marked("Unfinished uploads", "good"), size(total.upload_bytes), note(counted(total.uploads, "upload")))
+      : figure("Unfinished uploads", "–", note("you may not list them")),
     countsKept
       ? figure(marked("Kept for undo", "warning"), size(total.kept_bytes), note(counted(total.kept_versions, "version")))
       : figure("Kept for undo", "–", note("you may not read the history")),
   );
 }
 
-/** @param {Folder[]} folders @param {boolean} countsKept @param {(folder: string) => string} addressOf */
-function folderTable(folders, countsKept, addressOf) {
+/** @param {Folder[]} folders @param {Progress} progress @param {(folder: string) => string} addressOf */
+function folderTable(folders, { countsKept, countsUploads }, addressOf) {
   const sorted = folders.toSorted((one, other) => totalBytes(other) - totalBytes(one));
   const whole = totalBytes(sum(folders));
   /** @param {import("../lib/dom.js").Content} title @param {Usage} usage */
@@ -145,6 +150,7 @@ function folderTable(folders, countsKept, addressOf) {
     number(usage.objects),
     size(usage.bytes),
     size(usage.old_bytes),
+    countsUploads ? size(usage.upload_bytes) : "–",
     countsKept ? size(usage.kept_bytes) : "–",
     h("strong", {}, size(totalBytes(usage))),
   ];
@@ -160,6 +166,7 @@ function folderTable(folders, countsKept, addressOf) {
       ["Objects", "number wide"],
       ["Current", "number wide"],
       ["Old versions", "number wide"],
+      ["Unfinished uploads", "number wide"],
       ["Kept for undo", "number wide"],
       ["Total", "number"],
     ],
@@ -168,8 +175,8 @@ function folderTable(folders, countsKept, addressOf) {
 }
 
 /** A bar with the folder's share of all bytes. @param {Usage} usage @param {number} whole */
-function shares({ bytes, old_bytes, kept_bytes }, whole) {
+function shares({ bytes, old_bytes, upload_bytes, kept_bytes }, whole) {
   /** @param {string} tone @param {number} part */
   const share = (tone, part) => h("span", { class: tone, style: `width: ${((100 * part) / (whole || 1)).toFixed(2)}%` });
-  return h("div", { class: "shares" }, share("first", bytes), share("second", old_bytes), share("warning", kept_bytes));
+  return h("div", { class: "shares" }, share("first", bytes), share("second", old_bytes), share("good", upload_bytes), share("warning", kept_bytes));
 }

@@ -1,5 +1,7 @@
 //! The buckets in the plain interface: their list, their sizes, and the settings that S3 lacks.
 
+mod sizes;
+
 use std::collections::BTreeSet;
 
 use futures::future::join_all;
@@ -13,7 +15,7 @@ use lode_core::object::Bucket;
 use lode_core::routes::versions::{VersionResource, VersionResourceError};
 use lode_core::s3::access::{self, settings_for_public};
 use lode_core::s3::call::BucketSetting;
-use lode_core::s3_service::UnknownOutcome;
+use lode_core::s3_service::{Service, UnknownOutcome};
 
 use super::node::Node;
 use super::replies::reply_of_catalog;
@@ -31,7 +33,11 @@ const AT_A_TIME: usize = 32;
 ///
 /// # Errors
 /// If the request is invalid.
-pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result<Reply, Misunderstood> {
+pub(super) async fn answer(
+    engine: &Engine<Node>,
+    service: &Service,
+    exchange: &Exchange,
+) -> Result<Reply, Misunderstood> {
     let resource = VersionResource::parse(exchange.target().as_bytes())?.ok_or(Misunderstood::Path)?;
     let invalid = || Misunderstood::from(VersionResourceError::OldVersions);
     if exchange.method() == Method::Put {
@@ -44,7 +50,7 @@ pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result
     let operation = match resource {
         VersionResource::Buckets => return Ok(list(engine).await),
         VersionResource::BucketAccess { bucket, is_public } => return Ok(set_public(engine, bucket, is_public).await),
-        VersionResource::BucketSizes => VersionOperation::ask_catalog(Request::Bucket(BucketRequest::Sizes)),
+        VersionResource::BucketSizes => return Ok(sizes::answer(engine, service).await),
         VersionResource::Bucket { bucket, retention } => {
             VersionOperation::SetBucket { bucket, retention: retention.ok_or_else(invalid)? }
         }

@@ -237,7 +237,9 @@ impl Service {
             Routing::Maintenance => maintenance::answer(engine, exchange).await?,
             Routing::Rebalancing => maintenance::pause_rebalancing(engine, exchange).await?,
             Routing::Redundancy => self.logged(exchange, redundancy::answer(engine, exchange).await?).await,
-            Routing::Buckets => self.logged(exchange, buckets::answer(engine, exchange).await?).await,
+            Routing::Buckets => {
+                self.logged(exchange, buckets::answer(engine, &self.auth.service, exchange).await?).await
+            }
             Routing::Keys => self.logged(exchange, keys::answer(engine, exchange).await?).await,
             Routing::Access => match AccessResource::parse(exchange.target().as_bytes()) {
                 Ok(access) => {
@@ -265,7 +267,7 @@ impl Service {
     }
 
     async fn cluster(&self) -> Reply {
-        let (catalog, usage) = join(self.engine.own.describe_catalog(), usage(&self.engine)).await;
+        let (catalog, usage) = join(self.engine.own.describe_catalog(), usage(&self.engine, &self.auth.service)).await;
         let observed = observe(&self.engine, catalog.as_ref());
         let (address, can_encrypt) = (self.address.clone(), self.engine.own.encryption.is_some());
         let cluster = self
@@ -279,7 +281,8 @@ impl Service {
     async fn metrics(&self, exchange: &Exchange) -> Reply {
         let engine = &self.engine;
         let visible = exchange.noted().login().and_then(|login| login.key.buckets_in_metrics());
-        let (buckets, catalog) = join(bucket_figures::collect(engine, visible), engine.own.describe_catalog()).await;
+        let (buckets, catalog) =
+            join(bucket_figures::collect(engine, &self.auth.service, visible), engine.own.describe_catalog()).await;
         request::metrics(exchange, figures::collect(engine, catalog.as_ref(), visible).of_buckets(buckets))
     }
 }

@@ -19,7 +19,7 @@ use serde_json::Value;
 use super::admin::Admin;
 use super::admin::windows::Windows;
 use super::api_servers::ApiServers;
-use super::bucket_sizes::Sizes;
+use super::bucket_sizes::{Figures, Sizes};
 use super::cluster::{list_body, small_body};
 use super::table::{Cell, Table};
 use crate::startup::args::{BucketAction, BucketArgs, ClusterArgs, OneBucketArgs, Public, Quota, Switch, WebsiteArgs};
@@ -180,7 +180,10 @@ async fn list(cluster: &ClusterArgs, output: Output) -> Result<(), Failure> {
     let buckets: Buckets = serde_json::from_slice(&body).map_err(invalid_response)?;
     let sizes = Sizes::read(&ApiServers::new(cluster)).await?;
     // `--json` adds to the server's response, so that it keeps the fields that this release does not know.
-    let mut json = serde_json::from_slice(&body).map_err(invalid_response)?;
+    let mut json: Value = serde_json::from_slice(&body).map_err(invalid_response)?;
+    if let Some(rows) = json["buckets"].as_array_mut() {
+        rows.retain(|row| !row["name"].as_str().is_some_and(is_internal));
+    }
     sizes.add_to(&mut json);
     let windows = Windows::read(cluster).await;
     for row in json["buckets"].as_array_mut().into_iter().flatten() {
@@ -289,10 +292,19 @@ fn describe_retention(retention: Retention) -> String {
 }
 
 fn table(buckets: &Buckets, sizes: &Sizes, windows: &Windows) -> String {
-    let mut table = Table::new(&["BUCKET", "OBJECTS", "SIZE", "QUOTA", "OLD VERSIONS KEPT", ""]);
+    let mut table = Table::new(&[
+        "BUCKET",
+        "OBJECTS",
+        "OLD VERSIONS",
+        "UNFINISHED UPLOADS",
+        "SIZE",
+        "QUOTA",
+        "OLD VERSION LIMIT",
+        "",
+    ]);
     for Row { name, old_versions, public, website } in buckets.buckets.iter().filter(|row| !is_internal(&row.name)) {
         let kept = old_versions.as_str().map_or_else(|| old_versions.to_string(), str::to_owned);
-        let [objects, bytes, quota] = sizes.cells(name).map(Cell::right);
+        let Figures { objects, old_versions, uploads, size, quota, .. } = sizes.figures(name);
         let mut notes = Vec::new();
         match (public, website) {
             (true, true) => notes.push("public, website"),
@@ -302,7 +314,10 @@ fn table(buckets: &Buckets, sizes: &Sizes, windows: &Windows) -> String {
         }
         let undo_note = windows.note_for(name);
         notes.extend(undo_note.as_deref());
-        table.row(vec![Cell::left(name), objects, bytes, quota, Cell::right(kept), Cell::left(notes.join(", "))]);
+        let mut cells = vec![Cell::left(name)];
+        cells.extend([objects, old_versions, uploads, size, quota, kept].map(Cell::right));
+        cells.push(Cell::left(notes.join(", ")));
+        table.row(cells);
     }
     table.render(false)
 }
@@ -319,18 +334,17 @@ mod tests {
     #[test]
     fn buckets_are_listed_with_what_they_keep() {
         let body = r#"{"buckets":[{"name":"objects","old_versions":7},{"name":"photos","old_versions":"unlimited","public":true}]}"#;
-        let expected = "BUCKET   OBJECTS  SIZE  QUOTA  OLD VERSIONS KEPT\n\
-                        objects        -     -      -                  7\n\
-                        photos         -     -      -          unlimited  public\n";
+        let expected = "BUCKET   OBJECTS  OLD VERSIONS  UNFINISHED UPLOADS  SIZE  QUOTA  OLD VERSION LIMIT\n\
+                        objects        -             -                   -     -      -                  7\n\
+                        photos         -             -                   -     -      -          unlimited  public\n";
         assert_eq!(table(&serde_json::from_str(body).unwrap(), &Sizes::default(), &Windows::default()), expected);
     }
 
     #[test]
-    fn buckets_of_lode_itself_are_explained() {
+    fn buckets_of_lode_itself_are_not_listed() {
         let body = r#"{"buckets":[{"name":"lode.buckets","old_versions":0},{"name":"lode.uploads","old_versions":0}]}"#;
         let text = table(&serde_json::from_str(body).unwrap(), &Sizes::default(), &Windows::default());
-        let ends = ["", "internal: the change log", "internal: parts of S3 uploads"];
-        assert!(text.lines().zip(ends).all(|(line, end)| line.ends_with(end)), "{text}");
+        assert_eq!(text.lines().count(), 1, "{text}");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Fetches the object count, size and quota of each bucket, for `lode bucket list`.
+//! Fetches what each bucket holds, and its quota, for `lode bucket list` and `lode bucket show`.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use bytesize::ByteSize;
 use http_types::Method;
 use lode_smol::http::client::Request;
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::api_servers::ApiServers;
 use super::cluster::list_body;
@@ -18,15 +18,34 @@ pub(super) struct Sizes {
     /// Whether the server is still counting, so that sizes are not known yet.
     #[serde(default)]
     counting: bool,
-    buckets: Vec<Row>,
+    /// Each of these is a [`Row`]. `--json` prints their fields as the server sent them.
+    buckets: Vec<Map<String, Value>>,
 }
 
 #[derive(Debug, Deserialize)]
 struct Row {
-    name: String,
-    objects: Option<u64>,
-    bytes: Option<u64>,
+    objects: u64,
+    /// Current and old ones. A server of an earlier release omits this field and the next two.
+    versions: Option<u64>,
+    uploads: Option<u64>,
+    upload_bytes: Option<u64>,
+    bytes: u64,
     quota: Option<u64>,
+    /// Whether the server is still counting the objects.
+    #[serde(default)]
+    estimated: bool,
+}
+
+/// The figures of one bucket, as text for people.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Figures {
+    pub(super) objects: String,
+    pub(super) old_versions: String,
+    pub(super) uploads: String,
+    /// The size of all three.
+    pub(super) size: String,
+    pub(super) upload_size: String,
+    pub(super) quota: String,
 }
 
 impl Sizes {
@@ -39,35 +58,46 @@ impl Sizes {
         serde_json::from_slice(&list_body(response).await?).map_err(|error| Failure::InvalidResponse(error.to_string()))
     }
 
-    /// The number of objects and bytes in this bucket, and its quota, as cells of a table.
-    pub(super) fn cells(&self, bucket: &str) -> [String; 3] {
-        let row = self.buckets.iter().find(|row| row.name == bucket);
-        match row {
-            Some(Row { objects: Some(objects), bytes: Some(bytes), quota, .. }) => {
-                let quota = quota.map_or_else(|| "none".to_owned(), |bytes| ByteSize(bytes).to_string());
-                [objects.to_string(), ByteSize(*bytes).to_string(), quota]
-            }
-            _ if self.counting => ["counting", "counting", "-"].map(str::to_owned),
-            _ => ["-"; 3].map(str::to_owned),
+    pub(super) fn figures(&self, bucket: &str) -> Figures {
+        let sent = self.buckets.iter().find(|row| name_of(row) == Some(bucket));
+        let Some(row) = sent.and_then(|row| Row::deserialize(row).ok()) else {
+            let unknown = || if self.counting { "counting" } else { "-" }.to_owned();
+            return Figures {
+                objects: unknown(),
+                old_versions: unknown(),
+                uploads: unknown(),
+                size: unknown(),
+                upload_size: unknown(),
+                quota: "-".to_owned(),
+            };
+        };
+        let about = if row.estimated { "about " } else { "" };
+        let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
+        Figures {
+            objects: format!("{about}{}", row.objects),
+            old_versions: or_dash(row.versions.map(|all| format!("{about}{}", all.saturating_sub(row.objects)))),
+            uploads: or_dash(row.uploads.map(|uploads| uploads.to_string())),
+            size: ByteSize(row.bytes).to_string(),
+            upload_size: or_dash(row.upload_bytes.map(|bytes| ByteSize(bytes).to_string())),
+            quota: row.quota.map_or_else(|| "none".to_owned(), |bytes| ByteSize(bytes).to_string()),
         }
     }
 
     /// Adds the sizes to the buckets in a response to `GET /buckets`, and leaves its other fields as they are.
     pub(super) fn add_to(&self, response: &mut Value) {
-        let rows_by_name: BTreeMap<&str, &Row> = self.buckets.iter().map(|row| (row.name.as_str(), row)).collect();
-        for bucket in response["buckets"].as_array_mut().into_iter().flatten() {
-            let row = bucket["name"].as_str().and_then(|name| rows_by_name.get(name).copied());
-            let Some(&Row { objects: Some(objects), bytes: Some(bytes), quota, .. }) = row else { continue };
-            bucket["objects"] = objects.into();
-            bucket["bytes"] = bytes.into();
-            if let Some(quota) = quota {
-                bucket["quota"] = quota.into();
-            }
+        let rows_by_name: BTreeMap<_, _> = self.buckets.iter().map(|row| (name_of(row), row)).collect();
+        for bucket in response["buckets"].as_array_mut().into_iter().flatten().filter_map(Value::as_object_mut) {
+            let row = rows_by_name.get(&name_of(bucket)).map(|row| (*row).clone());
+            bucket.extend(row.into_iter().flatten());
         }
         if self.counting {
             response["counting"] = true.into();
         }
     }
+}
+
+fn name_of(row: &Map<String, Value>) -> Option<&str> {
+    row.get("name")?.as_str()
 }
 
 #[cfg(test)]
@@ -78,19 +108,24 @@ mod tests {
     fn sizes_are_told_where_they_are_known() {
         let read = |text: &str| serde_json::from_str::<Sizes>(text).unwrap();
         let sizes = read(
-            r#"{"buckets":[{"name":"objects","objects":7,"bytes":2000},{"name":"films","objects":0,"bytes":0,"quota":1024}]}"#,
+            r#"{"buckets":[{"name":"objects","objects":7,"versions":9,"uploads":1,"bytes":2000,"estimated":true},
+                           {"name":"films","objects":0,"bytes":0,"quota":1024}]}"#,
         );
-        assert_eq!(sizes.cells("objects"), ["7", "2.0 KiB", "none"]);
-        assert_eq!(sizes.cells("films"), ["0", "0 B", "1.0 KiB"]);
-        assert_eq!(sizes.cells("photos"), ["-", "-", "-"]);
+        let cells = |bucket| {
+            let Figures { objects, old_versions, uploads, size, quota, .. } = sizes.figures(bucket);
+            [objects, old_versions, uploads, size, quota]
+        };
+        assert_eq!(cells("objects"), ["about 7", "about 2", "1", "2.0 KiB", "none"]);
+        assert_eq!(cells("films"), ["0", "-", "-", "0 B", "1.0 KiB"]);
+        assert_eq!(cells("photos"), ["-"; 5]);
         let mut answer = serde_json::json!({ "buckets": [{ "name": "films" }, { "name": "photos" }] });
         sizes.add_to(&mut answer);
         assert_eq!(
             answer,
             serde_json::json!({ "buckets": [{ "name": "films", "objects": 0, "bytes": 0, "quota": 1024 }, { "name": "photos" }] })
         );
-        assert_eq!(read(r#"{"counting":true,"buckets":[]}"#).cells("objects")[0], "counting");
+        assert_eq!(read(r#"{"counting":true,"buckets":[]}"#).figures("objects").objects, "counting");
         let of_an_earlier_release = read(r#"{"buckets":[{"name":"objects","old_versions":7}]}"#);
-        assert_eq!(of_an_earlier_release.cells("objects")[1], "-");
+        assert_eq!(of_an_earlier_release.figures("objects").size, "-");
     }
 }

@@ -12,6 +12,7 @@ use lode_core::catalog::outbox::{ReplicaReport, TargetReport};
 use lode_core::cluster::wire::FolderName;
 use lode_core::object::{Bucket, BucketSize};
 use lode_core::redundancy::space::Space;
+use lode_core::s3_service::BucketUsage;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
 use prometheus_client::metrics::MetricType;
@@ -24,13 +25,16 @@ use crate::node::served::Requests;
 const MOST_BUCKETS: usize = 10_000;
 
 /// The metrics of each bucket: name, description and value, if there is one.
-const BUCKET_FIGURES: [(&str, &str, BucketFigure); 3] = [
-    ("lode_bucket_objects", "Objects in the bucket, old versions included.", |size| Some(size.objects)),
-    ("lode_bucket_size_bytes", "Size of all objects in the bucket, old versions included.", |size| Some(size.bytes)),
+const BUCKET_FIGURES: [(&str, &str, BucketFigure); 6] = [
+    ("lode_bucket_objects", "Current objects in the bucket.", |size| Some(size.objects)),
+    ("lode_bucket_versions", "Current and old versions in the bucket.", |size| Some(size.versions)),
+    ("lode_bucket_uploads", "Unfinished multipart uploads in the bucket.", |size| Some(size.uploads)),
+    ("lode_bucket_size_bytes", "Size of all versions and unfinished uploads in the bucket.", |size| Some(size.bytes)),
+    ("lode_bucket_upload_bytes", "Size of the unfinished uploads in the bucket.", |size| Some(size.upload_bytes)),
     ("lode_bucket_quota_bytes", "The bucket's quota, if it has one.", |size| size.quota_bytes),
 ];
 
-type BucketFigure = fn(&BucketSize) -> Option<u64>;
+type BucketFigure = fn(&BucketUsage) -> Option<u64>;
 
 /// The same for the disk of each data server.
 const DISK_FIGURES: [(&str, &str, DiskFigure); 5] = [
@@ -212,7 +216,10 @@ impl Figures {
 ///
 /// # Errors
 /// Never in practice: writing to a `String` cannot fail.
-pub(crate) fn bucket_metrics(mut sizes: Vec<(Bucket, BucketSize)>) -> Result<BucketMetrics, std::fmt::Error> {
+pub(crate) fn bucket_metrics(
+    mut sizes: Vec<(Bucket, BucketUsage)>,
+    change_log: Option<BucketSize>,
+) -> Result<BucketMetrics, std::fmt::Error> {
     let buckets = sizes.len() as u64;
     if sizes.len() > MOST_BUCKETS {
         sizes.sort_unstable_by(|(one, one_size), (other, other_size)| {
@@ -222,6 +229,15 @@ pub(crate) fn bucket_metrics(mut sizes: Vec<(Bucket, BucketSize)>) -> Result<Buc
     }
     let mut registry = prometheus_client::registry::Registry::default();
     registry.register_collector(Box::new(BucketSizes { buckets, sizes }));
+    if let Some(size) = change_log {
+        let help = "Size of the change log, and of the copy of the access keys and settings";
+        registry.register("lode_change_log_bytes", help, ConstGauge::new(size.bytes));
+        registry.register(
+            "lode_change_log_versions",
+            "Versions in which these are stored",
+            ConstGauge::new(size.objects),
+        );
+    }
     let mut text = String::new();
     prometheus_client::encoding::text::encode(&mut text, &registry)?;
     text.truncate(text.trim_end_matches(END).len());
@@ -232,7 +248,7 @@ pub(crate) fn bucket_metrics(mut sizes: Vec<(Bucket, BucketSize)>) -> Result<Buc
 struct BucketSizes {
     /// The number of all buckets.
     buckets: u64,
-    sizes: Vec<(Bucket, BucketSize)>,
+    sizes: Vec<(Bucket, BucketUsage)>,
 }
 
 impl Collector for BucketSizes {
@@ -391,11 +407,18 @@ mod tests {
         assert_eq!(series, [r#"lode_disk_up{server="disk-0123456789ab",folder="/a?}??"} 0"#]);
     }
 
+    fn size(bytes: u64, quota_bytes: Option<u64>) -> BucketUsage {
+        let mut usage = BucketUsage::default();
+        usage.objects = 2;
+        usage.bytes = bytes;
+        usage.quota_bytes = quota_bytes;
+        usage
+    }
+
     #[test]
     fn each_bucket_has_its_size_and_quota() {
-        let size = |bytes, quota| BucketSize::new(2, bytes).with_quota(quota);
-        let sizes = vec![(Bucket::objects(), size(70, None)), ("photos".parse().unwrap(), size(9, Some("100")))];
-        let metrics = Arc::new(bucket_metrics(sizes).unwrap());
+        let sizes = vec![(Bucket::objects(), size(70, None)), ("photos".parse().unwrap(), size(9, Some(100)))];
+        let metrics = Arc::new(bucket_metrics(sizes, None).unwrap());
         let encode = |format| Figures::default().of_buckets(Some(Arc::clone(&metrics))).encode(format).unwrap();
         let text = encode(Format::Text);
         for line in [
@@ -414,8 +437,8 @@ mod tests {
     #[test]
     fn of_very_many_buckets_the_largest_have_metrics() {
         let name = |number: u64| format!("bucket-{number}").parse::<Bucket>().unwrap();
-        let sizes = (0..10_002).map(|number| (name(number), BucketSize::new(1, u128::from(number)))).collect();
-        let BucketMetrics(text) = bucket_metrics(sizes).unwrap();
+        let sizes = (0..10_002).map(|number| (name(number), size(number, None))).collect();
+        let BucketMetrics(text) = bucket_metrics(sizes, None).unwrap();
         assert_eq!(text.matches("lode_bucket_size_bytes{").count(), MOST_BUCKETS);
         assert!(
             text.contains("lode_buckets 10002\n") && text.contains("\"bucket-2\"") && !text.contains("\"bucket-1\"")

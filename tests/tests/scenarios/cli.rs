@@ -228,14 +228,20 @@ fn what_buckets_keep_is_listed_and_set() {
     let _ = expect(&setting.lode(&["bucket", "set", "objects", "--old-versions", "2"]), 0);
     let listed = expect(&setting.lode(&["bucket", "list"]), 0);
     let row = listed.lines().find(|line| line.starts_with("objects ")).expect("a row for the bucket");
-    assert_eq!(row.split_whitespace().collect::<Vec<_>>(), ["objects", "0", "0", "B", "none", "2"], "{listed}");
+    assert_eq!(
+        row.split_whitespace().collect::<Vec<_>>(),
+        ["objects", "0", "0", "0", "0", "B", "none", "2"],
+        "{listed}"
+    );
     let set = ["bucket", "set", "objects", "--old-versions", "unlimited", "--json"];
     let kept = serde_json::json!({ "name": "objects", "old_versions": "unlimited" });
     assert_eq!(expect_json(&setting.lode(&set), 0), kept);
     let listed = expect_json(&setting.lode(&["bucket", "list", "--json"]), 0);
     let listed =
         listed["buckets"].as_array().and_then(|all| all.iter().find(|bucket| bucket["name"] == "objects")).cloned();
-    let held = serde_json::json!({ "name": "objects", "old_versions": "unlimited", "objects": 0, "bytes": 0 });
+    let held = serde_json::json!({
+        "name": "objects", "old_versions": "unlimited", "objects": 0, "versions": 0, "uploads": 0, "bytes": 0, "upload_bytes": 0
+    });
     assert_eq!(listed, Some(held));
     let refused = expect_json(&setting.lode(&["bucket", "set", "photos", "--old-versions", "2", "--json"]), NOT_FOUND);
     assert_eq!(refused["error"]["code"], "no_such_bucket");

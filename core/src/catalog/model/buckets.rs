@@ -197,7 +197,9 @@ impl Catalog {
     pub(super) fn sizes(&self) -> Answer {
         let size_of = |bucket: &Bucket| {
             let quota = self.buckets.settings.get(bucket).and_then(|settings| settings.get(QUOTA));
-            self.size_of(bucket).with_quota(quota.map(SettingValue::as_str))
+            let uploads = self.open_uploads(bucket).count() as u64;
+            let size = self.size_of(bucket).with_uploads(uploads, self.upload_bytes(bucket));
+            size.with_quota(quota.map(SettingValue::as_str))
         };
         let sizes = self.buckets.by_name.keys().map(|bucket| (bucket.clone(), size_of(bucket)));
         Answer::Bucket(BucketAnswer::Sizes(Some(sizes.collect())))
@@ -211,8 +213,11 @@ impl Catalog {
             State::Tombstone => None,
         });
         let (objects, bytes) = sizes.fold((0, 0), |(objects, bytes), size| (objects + 1, bytes + size));
-        let upload_bytes: u128 = self.open_uploads(bucket).map(|upload| u128::from(upload.bytes)).sum();
-        BucketSize::new(objects, bytes + upload_bytes)
+        BucketSize::new(objects, bytes + self.upload_bytes(bucket))
+    }
+
+    fn upload_bytes(&self, bucket: &Bucket) -> u128 {
+        self.open_uploads(bucket).map(|upload| u128::from(upload.bytes)).sum()
     }
 
     pub(super) fn set_retention(&mut self, bucket: &Bucket, retention: Retention) -> Answer {

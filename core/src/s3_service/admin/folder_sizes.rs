@@ -1,7 +1,7 @@
 //! The admin call behind `lode du`: adds up what takes the space in a bucket, by folder, a page at a time.
 //!
-//! It first lists the versions under the prefix. Then it goes through the versions that the undo window keeps. These have no index
-//! that pages by key, so it reads those of the whole bucket, and counts the ones under the prefix.
+//! It first lists the versions under the prefix, and then the unfinished uploads. Last it goes through the versions that the undo
+//! window keeps. These have no index that pages by key, so it reads those of the whole bucket, and counts the ones under the prefix.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -9,6 +9,7 @@ use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use futures_util::future::join_all;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -18,10 +19,12 @@ use crate::base::time::WallTime;
 use crate::catalog::history::{BucketId, KeptPosition};
 use crate::catalog::listing::MAX_PAGE;
 use crate::catalog::query;
+use crate::catalog::uploads::id::UploadId;
+use crate::catalog::uploads::table::UploadQuery;
 use crate::catalog::version_listing::{VersionMarker, VersionQuery};
 use crate::object::{Bucket, Version};
 use crate::s3::access::READ_HISTORY;
-use crate::s3::call::{BucketOperation, Call, ListVersions};
+use crate::s3::call::{BucketOperation, Call, ListUploads, ListVersions};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3_service::list::with_prefix;
 use crate::s3_service::policy::Details;
@@ -30,11 +33,22 @@ use crate::s3_service::policy::Details;
 const PAGE_TIME: Duration = Duration::from_millis(500);
 const PAGE_FOLDERS: usize = 10_000;
 
+/// How many uploads are read at a time. Each takes a request to the catalog.
+const UPLOADS_AT_A_TIME: usize = 32;
+
 /// Where the next page begins.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Position {
     Live(Option<VersionMarker>),
+    Uploads(Option<UploadMarker>),
     Kept(Option<KeptPosition>),
+}
+
+/// The last upload that was counted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct UploadMarker {
+    key: String,
+    id: UploadId,
 }
 
 #[derive(Serialize)]
@@ -45,6 +59,8 @@ struct FolderPage {
     bucket_versions: Option<u64>,
     /// False if the client may not read the bucket's history.
     counts_kept: bool,
+    /// False if the client may not list the bucket's unfinished uploads.
+    counts_uploads: bool,
     next: Option<String>,
 }
 
@@ -62,6 +78,8 @@ struct Sizes {
     bytes: u64,
     old_versions: u64,
     old_bytes: u64,
+    uploads: u64,
+    upload_bytes: u64,
     kept_versions: u64,
     kept_bytes: u64,
 }
@@ -81,6 +99,7 @@ impl Admin<'_> {
         let prefix = self.optional::<String>("prefix")?.unwrap_or_default();
         self.require_version_listing(&bucket, &prefix).await?;
         let counts_kept = service.check_right_on(self.request, self.client(), &bucket, READ_HISTORY).is_ok();
+        let counts_uploads = self.may_list_uploads(&bucket, &prefix).await?;
         let after = self.optional::<String>("after")?;
         let start = after.as_deref().map_or(Some(Position::Live(None)), Position::read);
         let mut next =
@@ -92,6 +111,8 @@ impl Admin<'_> {
         while let Some(position) = next.take() {
             next = match position {
                 Position::Live(after) => Some(scan.add_live(after).await?),
+                Position::Uploads(after) if counts_uploads => Some(scan.add_uploads(after).await?),
+                Position::Uploads(_) => Some(Position::Kept(None)),
                 Position::Kept(after) if counts_kept => scan.add_kept(after).await?,
                 Position::Kept(_) => None,
             };
@@ -106,6 +127,7 @@ impl Admin<'_> {
             scanned: scan.scanned,
             bucket_versions,
             counts_kept,
+            counts_uploads,
             next: next.as_ref().map(Position::to_text),
         }))
     }
@@ -120,7 +142,26 @@ impl Admin<'_> {
             max_keys: MAX_PAGE,
             url_encoded: false,
         };
-        let call = Call::Bucket { bucket: bucket.clone(), call: BucketOperation::ListVersions(list) };
+        self.require_listing(bucket, BucketOperation::ListVersions(list)).await
+    }
+
+    async fn may_list_uploads(&self, bucket: &Bucket, prefix: &str) -> Result<bool, S3Error> {
+        let list = ListUploads {
+            prefix: prefix.into(),
+            delimiter: None,
+            key_marker: None,
+            upload_marker: None,
+            max_uploads: MAX_PAGE,
+            url_encoded: false,
+        };
+        match self.require_listing(bucket, BucketOperation::ListUploads(list)).await {
+            Err(error) if error.code() == ErrorCode::AccessDenied => Ok(false),
+            outcome => outcome.map(|()| true),
+        }
+    }
+
+    async fn require_listing(&self, bucket: &Bucket, listing: BucketOperation) -> Result<(), S3Error> {
+        let call = Call::Bucket { bucket: bucket.clone(), call: listing };
         self.service.check_call(&with_prefix(self.request), self.client(), &call, Details::Head, None).await.map(drop)
     }
 
@@ -149,7 +190,26 @@ impl Scan<'_> {
                 sizes.old_bytes = sizes.old_bytes.saturating_add(content.size_bytes);
             }
         }
-        Ok(page.next.map_or(Position::Kept(None), |next| Position::Live(Some(next))))
+        Ok(page.next.map_or(Position::Uploads(None), |next| Position::Live(Some(next))))
+    }
+
+    async fn add_uploads(&mut self, after: Option<UploadMarker>) -> Result<Position, S3Error> {
+        let service = self.admin.service;
+        let mut list = UploadQuery::new(self.id.bucket.clone(), &self.prefix, UPLOADS_AT_A_TIME);
+        if let Some(after) = &after {
+            list = list.behind(&after.key, Some(&after.id));
+        }
+        let page = service.query(query::uploads(list)).await?;
+        // A listing has no sizes.
+        let reads: Vec<_> = page.iter().map(|record| service.query(query::upload(record.id.clone()))).collect();
+        for read in join_all(reads).await {
+            let Some(upload) = read?.filter(|upload| upload.is_open()) else { continue };
+            let Some(sizes) = self.folder_of(upload.record.path.key.as_str()) else { continue };
+            sizes.uploads += 1;
+            sizes.upload_bytes = sizes.upload_bytes.saturating_add(upload.bytes);
+        }
+        let Some(last) = page.get(UPLOADS_AT_A_TIME - 1) else { return Ok(Position::Kept(None)) };
+        Ok(Position::Uploads(Some(UploadMarker { key: last.path.key.as_str().into(), id: last.id.clone() })))
     }
 
     async fn add_kept(&mut self, after: Option<KeptPosition>) -> Result<Option<Position>, S3Error> {
@@ -183,6 +243,8 @@ impl Position {
         match self {
             Self::Live(None) => "live".into(),
             Self::Live(Some(after)) => format!("live:{}:{}", after.version.map_or(0, Version::number), after.key),
+            Self::Uploads(None) => "uploads".into(),
+            Self::Uploads(Some(after)) => format!("uploads:{}:{}", after.id.as_str(), after.key),
             Self::Kept(None) => "kept".into(),
             Self::Kept(Some(after)) => format!("kept:{}:{}", after.gone.as_millis(), after.blob),
         }
@@ -194,6 +256,8 @@ impl Position {
             ["live", number, key] => {
                 Self::Live(Some(VersionMarker { key: key.into(), version: Version::new(number.parse().ok()?) }))
             }
+            ["uploads"] => Self::Uploads(None),
+            ["uploads", id, key] => Self::Uploads(Some(UploadMarker { key: key.into(), id: UploadId::new(id)? })),
             ["kept"] => Self::Kept(None),
             ["kept", millis, blob] => Self::Kept(Some(KeptPosition {
                 gone: WallTime::from_millis(millis.parse().ok()?),
@@ -213,8 +277,11 @@ mod tests {
     proptest! {
         #[test]
         fn a_position_survives_its_text(key in ".{0,8}", number in 0..9_u64) {
-            let position = Position::Live(Some(VersionMarker { key, version: Version::new(number) }));
-            prop_assert_eq!(Position::read(&position.to_text()), Some(position));
+            let upload = UploadMarker { key: key.clone(), id: UploadId::new(&"a".repeat(48)).unwrap() };
+            let version = VersionMarker { key, version: Version::new(number) };
+            for position in [Position::Live(Some(version)), Position::Uploads(Some(upload))] {
+                prop_assert_eq!(Position::read(&position.to_text()), Some(position));
+            }
         }
     }
 }

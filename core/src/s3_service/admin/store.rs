@@ -58,6 +58,9 @@ struct BucketUsageInfo {
     objects_count: u64,
     versions_count: u64,
     delete_markers_count: u64,
+    /// MinIO lacks this field and the next.
+    uploads_count: u64,
+    uploads_size: u64,
 }
 
 #[derive(Serialize)]
@@ -157,6 +160,8 @@ impl Admin<'_> {
             objects_count: size.objects,
             versions_count: size.versions,
             delete_markers_count: size.delete_markers,
+            uploads_count: size.uploads,
+            uploads_size: size.upload_bytes,
         };
         Ok(to_value(&DataUsage {
             last_update: time(self.now()),

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use lode_core::catalog::query;
 use lode_core::redundancy::space::Capacity;
-use lode_core::s3_service::is_reserved;
+use lode_core::s3_service::Service;
 use serde::Serialize;
 
+use crate::api::bucket_figures::{KEPT_FOR, of_users};
 use crate::api::node::Node;
 use crate::base::clock::within;
 use crate::node::engine::Engine;
@@ -14,12 +15,19 @@ use crate::node::engine::Engine;
 /// How long to wait for the catalog.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
+/// How long to wait for the number of objects. The rest of the status must not wait long for that.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// Each object counts once, however many copies it has.
 #[derive(Debug, Serialize)]
 pub(super) struct Totals {
-    /// Old versions count. `None` without a catalog, and if it does not tell.
+    /// Old versions and unfinished uploads count. This and the next three are `None` without a catalog, and if it does not tell.
     used_bytes: Option<u64>,
     objects: Option<u64>,
+    versions: Option<u64>,
+    uploads: Option<u64>,
+    /// Whether objects are still being counted.
+    estimated: bool,
     usable_bytes: u64,
     free_bytes: u64,
     /// The copies of each object that the last two assume, unless they assume a code.
@@ -32,6 +40,9 @@ impl From<Capacity> for Totals {
         Self {
             used_bytes: None,
             objects: None,
+            versions: None,
+            uploads: None,
+            estimated: false,
             usable_bytes,
             free_bytes,
             copies,
@@ -42,8 +53,12 @@ impl From<Capacity> for Totals {
 
 impl Totals {
     /// The store may hold more than its setting would fit: objects can have another form, or share their data.
-    pub(super) fn add(&mut self, Usage { bytes, objects }: Usage) {
-        (self.used_bytes, self.objects) = (Some(bytes), Some(objects));
+    pub(super) fn add(&mut self, Usage { bytes, objects, versions, uploads, is_estimate }: Usage) {
+        self.used_bytes = Some(bytes);
+        self.objects = objects;
+        self.versions = Some(versions);
+        self.uploads = Some(uploads);
+        self.estimated = is_estimate;
         self.usable_bytes = self.usable_bytes.max(bytes.saturating_add(self.free_bytes));
     }
 }
@@ -51,18 +66,27 @@ impl Totals {
 /// What all buckets of users hold together.
 #[derive(Debug, Clone, Copy, Default)]
 pub(in crate::api) struct Usage {
-    pub(super) bytes: u64,
-    pub(super) objects: u64,
+    bytes: u64,
+    /// `None` if they could not be counted.
+    objects: Option<u64>,
+    versions: u64,
+    uploads: u64,
+    is_estimate: bool,
 }
 
-/// The parts in Lode's own buckets count in those of their objects.
-pub(in crate::api) async fn usage(engine: &Engine<Node>) -> Option<Usage> {
-    let sizes = within(TIMEOUT, engine.own.query(query::bucket_sizes())).await?.ok()??;
-    let of_users = sizes.iter().filter(|(bucket, _)| !is_reserved(bucket));
-    Some(of_users.fold(Usage::default(), |sum, (_, size)| Usage {
-        bytes: sum.bytes.saturating_add(size.bytes),
-        objects: sum.objects.saturating_add(size.objects),
-    }))
+pub(in crate::api) async fn usage(engine: &Engine<Node>, service: &Service) -> Option<Usage> {
+    let sizes = of_users(within(TIMEOUT, engine.own.query(query::bucket_sizes())).await?.ok()??);
+    let mut total = Usage::default();
+    for size in sizes.values() {
+        total.bytes = total.bytes.saturating_add(size.bytes);
+        total.versions = total.versions.saturating_add(size.objects);
+        total.uploads = total.uploads.saturating_add(size.uploads);
+    }
+    if let Some(Ok(counted)) = within(COUNT_TIMEOUT, service.usage_of(sizes, KEPT_FOR)).await {
+        total.objects = Some(counted.values().map(|bucket| bucket.objects).fold(0, u64::saturating_add));
+        total.is_estimate = counted.values().any(|bucket| bucket.is_estimate);
+    }
+    Some(total)
 }
 
 #[cfg(test)]
@@ -75,7 +99,7 @@ mod tests {
     fn what_is_used_or_free_is_usable() {
         for (bytes, usable_bytes) in [(50, 100), (300, 310)] {
             let mut totals = Totals::from(Capacity::with_copies([(1, Space { free_bytes: 10, total_bytes: 100 })], 1));
-            totals.add(Usage { bytes, objects: 1 });
+            totals.add(Usage { bytes, ..Usage::default() });
             assert_eq!(totals.usable_bytes, usable_bytes);
         }
     }

@@ -17,6 +17,7 @@ static FILES: &[(&str, &str)] = embedded![
     "activity/recent.js",
     "activity/request.js",
     "app.js",
+    "buckets/contents.js",
     "buckets/frame.js",
     "buckets/grants.js",
     "buckets/rules.js",

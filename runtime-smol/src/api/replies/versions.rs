@@ -20,7 +20,7 @@ use lode_core::catalog::{State, VersionRecord};
 use lode_core::http::refusal::Refusal;
 use lode_core::http::select::{Content, ObjectHead};
 use lode_core::object::etag::s3::S3ETag;
-use lode_core::object::{Bucket, BucketSize, ContentType, Retention, Version};
+use lode_core::object::{Bucket, ContentType, Retention, Version};
 use lode_core::routes::versions::VersionsPage;
 use lode_core::s3::header_text;
 use serde::{Serialize, Serializer};
@@ -54,7 +54,6 @@ pub(super) fn reply_of(response: VersionResponse) -> Reply {
 pub(in super::super) fn reply_of_catalog(answer: Answer) -> Reply {
     match answer {
         Answer::Done => Reply::empty(StatusCode::NoContent),
-        Answer::Bucket(BucketAnswer::Sizes(sizes)) => Reply::json(StatusCode::Ok, &Sizes::new(sizes)),
         Answer::Bucket(BucketAnswer::Listed(buckets)) => reply_of_buckets(buckets, &BTreeSet::new(), &BTreeSet::new()),
         Answer::List(ListAnswer::TaggedObjects(Some(page))) => Reply::json(StatusCode::Ok, &PageRow::from_page(&page)),
         _ => Reply::refusal(&Refusal::NoSuchBucket),
@@ -147,37 +146,6 @@ impl<'a> ObjectRow<'a> {
             etag,
             modified: timestamp(listed.written),
         }
-    }
-}
-
-/// How much each bucket holds and may hold.
-#[derive(Serialize)]
-struct Sizes {
-    /// Whether the numbers are not known yet.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    counting: bool,
-    buckets: Vec<SizeRow>,
-}
-
-#[derive(Serialize)]
-struct SizeRow {
-    name: String,
-    objects: u64,
-    bytes: u64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    quota: Option<u64>,
-}
-
-impl Sizes {
-    fn new(sizes: Option<Vec<(Bucket, BucketSize)>>) -> Self {
-        let counting = sizes.is_none();
-        let row = |(bucket, size): (Bucket, BucketSize)| SizeRow {
-            name: bucket.to_string(),
-            objects: size.objects,
-            bytes: size.bytes,
-            quota: size.quota_bytes,
-        };
-        Self { counting, buckets: sizes.into_iter().flatten().map(row).collect() }
     }
 }
 

@@ -16,15 +16,22 @@ use super::session::Session;
 const SIZES: &str = "
     SELECT b.bucket, greatest(coalesce(sum(s.objects), 0), 0)::bigint AS objects,
            greatest(least(coalesce(sum(s.bytes), 0), 9223372036854775807), 0)::bigint AS bytes,
-            q.value AS quota
+           q.value AS quota, coalesce(u.uploads, 0) AS uploads, coalesce(u.bytes, 0) AS upload_bytes
     FROM lode.buckets b LEFT JOIN lode.bucket_sizes s USING (bucket)
     LEFT JOIN lode.bucket_settings q ON q.bucket = b.bucket AND q.name = 'quota'
-    GROUP BY b.bucket, q.value ORDER BY b.bucket";
+    LEFT JOIN (SELECT bucket, count(*) AS uploads, least(sum(bytes), 9223372036854775807)::bigint AS bytes
+               FROM lode.uploads WHERE ended IS NULL GROUP BY bucket) u ON u.bucket = b.bucket
+    GROUP BY b.bucket, q.value, u.uploads, u.bytes ORDER BY b.bucket";
 
 /// The sizes of all buckets.
 pub(super) async fn sizes(session: &mut Session) -> Result<Answer, DbError> {
     let rows = session.rows(sqlx::query(SIZES)).await?;
-    let sizes = each(&rows, |row| Ok((row.text("bucket")?, size(row)?.with_quota(row.get("quota")?))))?;
+    let sizes = each(&rows, |row| {
+        let uploads: i64 = row.get("uploads")?;
+        let upload_bytes: i64 = row.get("upload_bytes")?;
+        let size = size(row)?.with_uploads(uploads.unsigned_abs(), u128::from(upload_bytes.unsigned_abs()));
+        Ok((row.text("bucket")?, size.with_quota(row.get("quota")?)))
+    })?;
     Ok(Answer::Bucket(BucketAnswer::Sizes(Some(sizes))))
 }
 

@@ -23,14 +23,19 @@ pub(super) fn add(connection: &Connection, bucket: BucketRow, objects: i64, byte
 
 /// The sizes of all buckets.
 pub(super) fn sizes(connection: &Connection) -> Result<Answer> {
+    // SQLite's `sum` fails on an overflow, so the bytes of uploads are added in two halves, like those of the bucket.
     let mut select = connection.prepare_cached(
-        "SELECT coalesce(s.objects, 0), coalesce(s.low, 0), coalesce(s.high, 0), b.name, q.value
+        "SELECT coalesce(s.objects, 0), coalesce(s.low, 0), coalesce(s.high, 0), b.name, q.value,
+                coalesce(u.uploads, 0), coalesce(u.low, 0), coalesce(u.high, 0)
          FROM buckets b LEFT JOIN bucket_sizes s ON s.bucket = b.id
+         LEFT JOIN (SELECT bucket, count(*) AS uploads, sum(bytes & 4294967295) AS low, sum(bytes >> 32) AS high
+                    FROM uploads INDEXED BY open_uploads WHERE ended IS NULL GROUP BY bucket) u ON u.bucket = b.name
          LEFT JOIN bucket_settings q ON q.bucket = b.id AND q.name = 'quota' ORDER BY b.name",
     )?;
     let rows = select.query_map((), |row| {
         let quota = row.get_ref(4)?.as_str_or_null()?;
-        Ok((value::<Bucket>(row, 3)?, size(row)?.with_quota(quota)))
+        let size = size(row)?.with_uploads(value(row, 5)?, bytes(row, 6)?);
+        Ok((value::<Bucket>(row, 3)?, size.with_quota(quota)))
     })?;
     rows.collect::<Result<_>>().map(|sizes| Answer::Bucket(BucketAnswer::Sizes(Some(sizes))))
 }
@@ -46,7 +51,14 @@ pub(super) fn of_bucket(connection: &Connection, bucket: &Bucket) -> Result<Buck
 
 /// Reads the first three columns.
 fn size(row: &Row<'_>) -> Result<BucketSize> {
-    let (objects, low, high): (i64, i64, i64) = (row.get(0)?, row.get(1)?, row.get(2)?);
+    let objects: i64 = row.get(0)?;
+    Ok(BucketSize::new(objects.max(0).unsigned_abs(), bytes(row, 1)?))
+}
+
+/// Reads the low half of a length from this column, and the high half from the next.
+fn bytes(row: &Row<'_>, column: usize) -> Result<u128> {
+    let low: i64 = row.get(column)?;
+    let high: i64 = row.get(column + 1)?;
     let bytes = (i128::from(high) << 32) + i128::from(low);
-    Ok(BucketSize::new(objects.max(0).unsigned_abs(), bytes.max(0).unsigned_abs()))
+    Ok(bytes.max(0).unsigned_abs())
 }

@@ -22,6 +22,8 @@ struct Page {
     /// How many versions the whole bucket has, if the server says so.
     bucket_versions: Option<u64>,
     counts_kept: bool,
+    #[serde(default)]
+    counts_uploads: bool,
     next: Option<String>,
 }
 
@@ -39,6 +41,11 @@ pub(in crate::cli) struct Sizes {
     bytes: u64,
     pub(in crate::cli) old_versions: u64,
     pub(in crate::cli) old_bytes: u64,
+    /// A server of an earlier release omits this field and the next.
+    #[serde(default)]
+    uploads: u64,
+    #[serde(default)]
+    upload_bytes: u64,
     kept_versions: u64,
     kept_bytes: u64,
 }
@@ -51,6 +58,8 @@ pub(in crate::cli) struct Usage {
     pub(in crate::cli) total: Sizes,
     /// Whether the client may see what the undo window keeps.
     counts_kept: bool,
+    /// Whether the client may list unfinished uploads.
+    counts_uploads: bool,
 }
 
 /// Runs the command.
@@ -58,8 +67,18 @@ pub(in crate::cli) async fn run(args: &DuArgs, output: Output) -> Result<(), Fai
     let typed = if args.place.starts_with("s3://") { args.place.clone() } else { format!("s3://{}", args.place) };
     let folder = Folder::parse(typed.as_ref())?;
     let usage = Admin::new(&args.common.cluster).measure(&folder, output).await?;
-    let mut table =
-        Table::new(&["TOTAL", "OBJECTS", "SIZE", "OLD VERSIONS", "SIZE", "KEPT FOR UNDO", "SIZE", "FOLDER"]);
+    let mut table = Table::new(&[
+        "TOTAL",
+        "OBJECTS",
+        "SIZE",
+        "OLD VERSIONS",
+        "SIZE",
+        "UNFINISHED UPLOADS",
+        "SIZE",
+        "KEPT FOR UNDO",
+        "SIZE",
+        "FOLDER",
+    ]);
     for Row { name, sizes } in &usage.folders {
         table.row(sizes.cells(if name.is_empty() { "(in no subfolder)" } else { name }));
     }
@@ -67,6 +86,9 @@ pub(in crate::cli) async fn run(args: &DuArgs, output: Output) -> Result<(), Fai
     output.answer(&table.render(false), &to_json(&usage))?;
     if usage.folders.is_empty() && !folder.prefix.is_empty() && !output.is_json() {
         remark(&format!("There is nothing in the folder {folder}."));
+    }
+    if !usage.counts_uploads && !output.is_json() {
+        remark("Unfinished uploads are not counted, because that needs the permission s3:ListBucketMultipartUploads.");
     }
     if !usage.counts_kept && !output.is_json() {
         remark(
@@ -83,13 +105,13 @@ impl Admin {
         let mut bar = None;
         let mut scanned = 0;
         let mut after = String::new();
-        let counts_kept = loop {
+        let last_page = loop {
             let query = [("bucket", folder.bucket.as_str()), ("prefix", &folder.prefix), ("after", &after)];
             let page: Page = read_response(&self.get("folder-sizes", &query).await?)?;
-            for row in page.folders {
-                folders.entry(row.name).or_default().add(&row.sizes);
+            for row in &page.folders {
+                folders.entry(row.name.clone()).or_default().add(&row.sizes);
             }
-            let Some(next) = page.next else { break page.counts_kept };
+            let Some(next) = page.next.clone() else { break page };
             after = next;
             scanned += page.scanned;
             let new_bar = || match page.bucket_versions.filter(|_| folder.prefix.is_empty()) {
@@ -102,7 +124,7 @@ impl Admin {
         folders.values().for_each(|sizes| total.add(sizes));
         let mut folders: Vec<_> = folders.into_iter().map(|(name, sizes)| Row { name, sizes }).collect();
         folders.sort_by_key(|row| Reverse(row.sizes.total_bytes()));
-        Ok(Usage { folders, total, counts_kept })
+        Ok(Usage { folders, total, counts_kept: last_page.counts_kept, counts_uploads: last_page.counts_uploads })
     }
 }
 
@@ -112,12 +134,14 @@ impl Sizes {
         self.bytes = self.bytes.saturating_add(other.bytes);
         self.old_versions = self.old_versions.saturating_add(other.old_versions);
         self.old_bytes = self.old_bytes.saturating_add(other.old_bytes);
+        self.uploads = self.uploads.saturating_add(other.uploads);
+        self.upload_bytes = self.upload_bytes.saturating_add(other.upload_bytes);
         self.kept_versions = self.kept_versions.saturating_add(other.kept_versions);
         self.kept_bytes = self.kept_bytes.saturating_add(other.kept_bytes);
     }
 
     const fn total_bytes(&self) -> u64 {
-        self.bytes.saturating_add(self.old_bytes).saturating_add(self.kept_bytes)
+        self.bytes.saturating_add(self.old_bytes).saturating_add(self.upload_bytes).saturating_add(self.kept_bytes)
     }
 
     fn cells(&self, name: &str) -> Vec<Cell> {
@@ -127,6 +151,8 @@ impl Sizes {
             size(self.bytes),
             self.old_versions.to_string(),
             size(self.old_bytes),
+            self.uploads.to_string(),
+            size(self.upload_bytes),
             self.kept_versions.to_string(),
             size(self.kept_bytes),
         ];

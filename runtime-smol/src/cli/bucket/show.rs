@@ -11,7 +11,7 @@ use super::versions;
 use crate::cli::admin::windows::Windows;
 use crate::cli::admin::{Admin, access};
 use crate::cli::api_servers::ApiServers;
-use crate::cli::bucket_sizes::Sizes;
+use crate::cli::bucket_sizes::{Figures, Sizes};
 use crate::cli::cluster::list_body;
 use crate::cli::{event, s3_answer};
 use crate::startup::args::{ClusterArgs, OneBucketArgs};
@@ -71,8 +71,9 @@ impl Sheet<'_> {
         let row = rows.find(|row| row.get("name").is_some_and(|listed| listed == name)).cloned().unwrap_or_default();
         let mut state = versioning.as_deref().map_or_else(|| "off".to_owned(), str::to_lowercase);
         if !row.is_empty() {
-            let [versions, bytes, quota] = sizes.cells(name);
-            self.line("Size", &format!("{bytes}; objects and old versions: {versions}"));
+            let Figures { objects, old_versions, uploads, size, upload_size, quota } = sizes.figures(name);
+            let contents = format!("objects: {objects}, old versions: {old_versions}, unfinished uploads: {uploads}");
+            self.line("Size", &format!("{size}; {contents} ({upload_size})"));
             self.line("Quota", if row.get("quota").is_some_and(Value::is_number) { &quota } else { "none" });
             let yes_or_no = |field: &str| if row.get(field).is_some_and(|flag| flag == true) { "yes" } else { "no" };
             self.line("Public", yes_or_no("public"));

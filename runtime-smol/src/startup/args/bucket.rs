@@ -58,8 +58,7 @@ pub(crate) enum BucketAction {
     },
     /// List buckets with their usage, quota and settings
     ///
-    /// With --json, the list also has Lode's two internal buckets. `lode.uploads` holds the parts of multipart uploads, which also
-    /// count toward their own bucket. `lode.buckets` holds the change log, which is used to recover the catalog.
+    /// The size includes old versions and unfinished uploads, but not the versions that an undo window keeps.
     List {
         #[command(flatten)]
         cluster: ClusterArgs,
