@@ -36,11 +36,11 @@ struct Row {
 }
 
 #[derive(Clone, Copy, Default, Deserialize, Serialize)]
-pub(in crate::cli) struct Sizes {
+struct Sizes {
     objects: u64,
     bytes: u64,
-    pub(in crate::cli) old_versions: u64,
-    pub(in crate::cli) old_bytes: u64,
+    old_versions: u64,
+    old_bytes: u64,
     /// A server of an earlier release omits this field and the next.
     #[serde(default)]
     uploads: u64,
@@ -52,10 +52,10 @@ pub(in crate::cli) struct Sizes {
 
 /// What `--json` prints.
 #[derive(Serialize)]
-pub(in crate::cli) struct Usage {
+struct Usage {
     /// The largest comes first.
     folders: Vec<Row>,
-    pub(in crate::cli) total: Sizes,
+    total: Sizes,
     /// Whether the client may see what the undo window keeps.
     counts_kept: bool,
     /// Whether the client may list unfinished uploads.
@@ -100,7 +100,7 @@ pub(in crate::cli) async fn run(args: &DuArgs, output: Output) -> Result<(), Fai
 
 impl Admin {
     /// Adds up all versions in a folder, and shows the progress.
-    pub(in crate::cli) async fn measure(&self, folder: &Folder, output: Output) -> Result<Usage, Failure> {
+    async fn measure(&self, folder: &Folder, output: Output) -> Result<Usage, Failure> {
         let mut folders: BTreeMap<String, Sizes> = BTreeMap::new();
         let mut bar = None;
         let mut scanned = 0;
