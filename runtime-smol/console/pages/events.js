@@ -51,7 +51,9 @@ async function heldEvents({ id, held }, signal, changed) {
   const retry = () => admin("POST", "retry-target-failures", { name: id }).then(() => toast("Retrying the refused events."));
   const drop = (/** @type {Record<string, string>} */ which) => {
     const action = () => admin("POST", "drop-target-failures", { name: id, ...which }).then(changed);
-    const title = which.key ? ["Drop the refused event of ", name(which.key), "?"] : `Drop all refused events, of ${counted(held, "event")} held back?`;
+    const title = which.key
+      ? ["Drop the refused event of ", name(which.key), "?"]
+      : `Drop all refused events, of ${counted(held, "event")} held back?`;
     const effect = "The target never gets a dropped event. Later events of the same object are still sent.";
     ask({ title, submit: "Drop", action, isDangerous: true }, h("p", {}, effect));
   };

@@ -68,7 +68,14 @@ class History {
       this.start + 1,
     );
     /** @type {State} */
-    this.state = { prefix: folderPrefix(parameters.get("prefix") ?? ""), by: parameters.get("by") ?? undefined, from, until, to, last };
+    this.state = {
+      prefix: folderPrefix(parameters.get("prefix") ?? ""),
+      by: parameters.get("by") ?? undefined,
+      from,
+      until,
+      to,
+      last,
+    };
   }
 
   get #scope() {

@@ -93,7 +93,10 @@ function edit(rule, targets) {
   const read = () => {
     const chosen = events.filter(({ control }) => control.checked).map(({ control }) => leaf("Event", control.value));
     if (!chosen.length) throw new Error("Choose at least one event.");
-    const filter = group("Filter", group("S3Key", filterXml("prefix", folder.prefixOf(prefix.value)), filterXml("suffix", suffix.value)));
+    const filter = group(
+      "Filter",
+      group("S3Key", filterXml("prefix", folder.prefixOf(prefix.value)), filterXml("suffix", suffix.value)),
+    );
     return leaf("Id", text(rule, "Id")) + leaf(stored.targetTag, target.control.value.trim()) + chosen.join("") + filter;
   };
   const shown = [

@@ -25,7 +25,16 @@ import { bar, button, empty, figure, messageOf, table } from "../lib/widgets.js"
 
 /** @typedef {{ scanned: number, expected: number | null, countsKept: boolean, countsUploads: boolean }} Progress */
 
-const AMOUNTS = /** @type {const} */ (["objects", "bytes", "old_versions", "old_bytes", "uploads", "upload_bytes", "kept_versions", "kept_bytes"]);
+const AMOUNTS = /** @type {const} */ ([
+  "objects",
+  "bytes",
+  "old_versions",
+  "old_bytes",
+  "uploads",
+  "upload_bytes",
+  "kept_versions",
+  "kept_bytes",
+]);
 
 /** Smaller folders share one row, because more rows make the page slow. */
 const MOST_ROWS = 200;
@@ -85,7 +94,8 @@ export async function open(page) {
     const total = sum(all);
     const control = button(running ? "Stop" : "Continue", toggle, { kind: "small" });
     const status = next !== null && statusLine(progress, Boolean(running), failure, control);
-    const none = next === null && empty("folder", "Nothing is stored here", "There are no objects, versions or unfinished uploads.");
+    const none =
+      next === null && empty("folder", "Nothing is stored here", "There are no objects, versions or unfinished uploads.");
     const listed = all.length ? folderTable(all, progress, (folder) => addressOf(prefix + folder)) : none;
     patch(shown, figures(total, progress), h("div", { class: "card flush usage" }, h("div", {}, status), listed));
   };
@@ -178,5 +188,12 @@ function folderTable(folders, { countsKept, countsUploads }, addressOf) {
 function shares({ bytes, old_bytes, upload_bytes, kept_bytes }, whole) {
   /** @param {string} tone @param {number} part */
   const share = (tone, part) => h("span", { class: tone, style: `width: ${((100 * part) / (whole || 1)).toFixed(2)}%` });
-  return h("div", { class: "shares" }, share("first", bytes), share("second", old_bytes), share("good", upload_bytes), share("warning", kept_bytes));
+  return h(
+    "div",
+    { class: "shares" },
+    share("first", bytes),
+    share("second", old_bytes),
+    share("good", upload_bytes),
+    share("warning", kept_bytes),
+  );
 }
