@@ -86,6 +86,30 @@ class Access(Browsing):
         self.sees("Metrics only", self.row("scraper"))
         self.check("keys-of-both-kinds")
 
+    def test_settings_and_administration_must_be_chosen(self) -> None:
+        bucket = self.new_bucket()
+        self.server.put(bucket, "in/deep/a")
+        self.log_in("#/keys")
+        expires = {"Expires": "2099-01-31T12:00"}
+        for permissions, more, expected, shown in [
+            ("read-write", {}, ["AccessDenied", 403], "Read and write"),
+            ("settings", {"Buckets": bucket, **expires}, [None, 403], "change bucket settings"),
+            ("owner", {}, [None, 200], "Full access"),
+        ]:
+            self.create_key(permissions, {"Name": "leveled", **more})
+            key = self.take_key()
+            configuring = code_of(lambda key=key: self.server.client(key).delete_bucket_policy(Bucket=bucket))
+            self.assertEqual([configuring, self.server.send("GET", "/keys", password(key)).status], expected)
+            self.sees(shown, self.row(key[0]))
+
+        self.create_key("read-write", {"Name": "expiring", "Buckets": bucket, "Prefixes": "in/deep/", **expires})
+        key = self.take_key()
+        self.button("Log out").click()
+        expect(self.page.get_by_label("Secret key")).to_be_visible()
+        self.log_in(page_of(bucket), key=key)
+        self.link("in/deep").click()
+        expect(self.link("a")).to_be_visible()
+
     def test_a_backup_key_cannot_destroy_and_warns_of_an_unsuitable_bucket(self) -> None:
         bucket = self.new_bucket()
         self.log_in("#/keys")

@@ -261,7 +261,6 @@ class Buckets(Browsing):
         self.server.put(bucket, "it's/mine.txt")
         self.log_in("#/keys")
         self.button("Create an access key").click()
-        self.sees("this access key has full permissions")
         self.fill({"Name": "<b>backup</b>", "Buckets": bucket, "Prefixes": "it's/"})
         self.check("key-create")
         self.button("Create", self.dialog).click()

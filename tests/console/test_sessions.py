@@ -211,7 +211,7 @@ class Sessions(Browsing):
 
     def test_a_session_survives_a_restart_and_ends_with_its_key(self):
         self.server = self.own(Server("server", "data")).ready()
-        self.log_in(key=self.server.add_key("operator"))
+        self.log_in(key=self.server.add_key("operator", level="admin"))
         self.sees_health("All is well")
         self.expected_errors += ["net::ERR_", "status of 401"]
         self.server.kill()

@@ -55,7 +55,7 @@ class Policies(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.root = client()
-        cls.anna, cls.ben = create("anna", "--bucket", "films"), create("ben")
+        cls.anna, cls.ben = create("anna", "--bucket", "films"), create("ben", "--bucket-settings")
         cls.nobody = client(config=Config(signature_version=UNSIGNED))
 
     def setUp(self):

@@ -41,6 +41,18 @@ def corrected(request: Request, recorded: Answer) -> Answer:
     return right
 
 
+def levels_of_keys(recorded: Answer) -> Answer:
+    """Releases without levels gave each access key the highest one that its other permissions allow."""
+    levels = {}
+    for row in [name.removesuffix("/rights") for name in recorded if name.endswith("/rights")]:
+        rights = json.loads(recorded[f"{row}/rights"])
+        is_for_all_buckets = f"{row}/buckets/0" not in recorded
+        highest = {("read-write", True): "admin", ("read-write", False): "buckets", ("write-only", True): "buckets"}
+        level = "objects" if f"{row}/prefixes/0" in recorded else highest.get((rights, is_for_all_buckets), "objects")
+        levels[f"{row}/level"] = json.dumps(level)
+    return levels
+
+
 def is_capped(name: str, recorded: str | None, value: str | None) -> bool:
     """Lode tells no time that is in the future. That shows if this clock is behind the one of the fixture."""
     if not (recorded and value and name.endswith(("last-modified", "/LastModified", "/modified", "/created"))):
@@ -51,6 +63,8 @@ def is_capped(name: str, recorded: str | None, value: str | None) -> bool:
 
 def differences(request: Request, recorded: Answer, answer: Answer, commit: str) -> list[str]:
     right = corrected(request, recorded) if commit == "a6d53466" else recorded
+    if request.target == "/keys":
+        right = levels_of_keys(recorded) | right
     wrong = [name for name in right | answer if right.get(name) != answer.get(name)]
     wrong = [name for name in wrong if not is_capped(name, right.get(name), answer.get(name))]
     return [f"{request}: {name} is {answer.get(name)!r}, and not {right.get(name)!r}" for name in wrong]

@@ -94,6 +94,33 @@ class OnSqlite(unittest.TestCase):
         misspelled = {"scope": {"rights": "read-only", "bucket": ["scoped"]}}
         self.assertEqual(store.call("PUT", "add-service-account", misspelled)[0], 400)
 
+    def test_settings_and_administration_each_need_an_option(self):
+        store = self.store
+        self.s3.create_bucket(Bucket="leveled", ObjectOwnership="ObjectWriter")
+        store.user("fay", "consoleAdmin")
+        objects = {"list", "read", "write"}
+        for kind in ([], ["--expires", "1h"], ["--user", "fay"]):
+            for options, expected, shown in [
+                ([], objects, "read-write  "),
+                (["--bucket", "leveled"], objects, "read-write  "),
+                (["--bucket", "leveled", "--bucket-settings"], objects | {"configure"}, "read-write, bucket settings"),
+                (["--bucket-settings"], objects | {"configure", "delete buckets"}, "read-write, bucket settings"),
+                (["--admin"], objects | {"configure", "delete buckets", "administer"}, "same as user" if kind else "admin"),
+            ]:
+                key = new_key(store, *kind, *options)
+                found = abilities(store, key, "leveled")
+                if code_of(client(store.url, key).delete_bucket, Bucket="leveled") == "BucketNotEmpty":
+                    found.add("delete buckets")
+                if store.call("GET", "list-users", key=key)[0] == 200:
+                    found.add("administer")
+                self.assertEqual(found, expected, kind + options)
+                self.assertRegex(self.lode("key", "list"), f"{key[0]} +{shown}")
+            s3 = client(store.url, new_key(store, *kind, "--bucket", "leveled", "--prefix", "in/"))
+            s3.head_bucket(Bucket="leveled")
+            s3.get_bucket_acl(Bucket="leveled")
+            s3.put_object(Bucket="leveled", Key="in/a", ACL="public-read")
+            self.assertEqual(code_of(s3.list_objects_v2, Bucket="leveled"), "AccessDenied")
+
     def test_a_bucket_that_does_not_suit_its_backup_key_gets_a_warning(self):
         self.lode("bucket", "create", "backups")
         self.assertIn("restic", self.lode("key", "create", "nightly", "--backup", "--bucket", "backups"))

@@ -275,7 +275,7 @@ class Origins(unittest.TestCase):
             statement = {"Effect": effect, "Principal": who, "Action": action, "Resource": "arn:aws:s3:::rights/*"} | more
             s3.put_bucket_policy(Bucket="rights", Policy=json.dumps({"Statement": [statement]}))
 
-        made = json.loads(store.lode("key", "create", "old", "--json"))
+        made = json.loads(store.lode("key", "create", "old", "--admin", "--json"))
         old = copier(store.url, (made["id"], made["secret"]))
         rights = policy(("Allow", ["s3:PutObject", "s3:DeleteObject", "s3:ReplicateObject"], "rights/*"), ("Deny", "s3:DeleteObjectVersion", "rights/*"))
         far, writer = copier(store.url, store.user("far", rights)), copier(store.url, store.user("writer", "writeonly"))

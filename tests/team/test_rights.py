@@ -204,7 +204,7 @@ class TheTable(unittest.TestCase):
         # The first grant for a bucket also creates its policy, which needs another permission.
         store.admin("PUT", "bucket-access", bucket="data", user="other", access="read")
         apply(store, **cls.OTHERS)
-        for target in ["limited?rights=read-write&bucket=data", "unlimited?rights=read-write"]:
+        for target in ["limited?rights=read-write&bucket=data&level=buckets", "unlimited?rights=read-write&level=admin"]:
             assert unsigned("PUT", f"{store.console}/keys/{target}", password(ROOT) | {"X-Lode-Secret": SECRET}).status == 204
         cls.session = staticmethod(functools.cache(lambda key: session(store, key)))
 

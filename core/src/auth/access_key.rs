@@ -12,7 +12,7 @@ use core::str::FromStr;
 
 use smol_str::SmolStr;
 
-pub use self::access::{Access, AccessError, Right, Rights};
+pub use self::access::{Access, AccessError, Level, Right, Rights};
 pub use self::metrics::{MetricsScope, MetricsScopeError};
 use crate::base::time::WallTime;
 

@@ -23,7 +23,7 @@ pub enum KeyResource {
 /// What a PUT does with a key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum KeyChange {
-    /// `?rights=read-only&bucket=NAME&prefix=TEXT&name=TEXT`: add the key. Only `rights` is required; `bucket` and
+    /// `?rights=read-only&bucket=NAME&prefix=TEXT&level=objects&name=TEXT`: add the key. Only `rights` is required; `bucket` and
     /// `prefix` may occur several times. A header has the secret.
     Add { name: String, access: Access },
     /// `?enabled=true` or `?enabled=false`.
@@ -91,7 +91,7 @@ impl KeyChange {
             }
             [_, ..] => return Err(KeyResourceError::Change),
         };
-        Ok(Some(Self::Add { name, access: access.join("&").parse()? }))
+        Ok(Some(Self::Add { name, access: Access::for_new_key(&access.join("&"))? }))
     }
 }
 
@@ -120,6 +120,23 @@ mod tests {
     }
 
     #[test]
+    fn a_new_key_works_only_with_objects_unless_it_asks_for_more() {
+        for (query, stored) in [
+            ("rights=read-write", "rights=read-write&level=objects"),
+            ("rights=write-only", "rights=write-only&level=objects"),
+            ("rights=read-write&bucket=photos", "rights=read-write&bucket=photos&level=objects"),
+            ("rights=read-write&bucket=photos&level=buckets", "rights=read-write&bucket=photos"),
+            ("rights=read-write&level=buckets", "rights=read-write&level=buckets"),
+            ("rights=read-write&level=admin", "rights=read-write"),
+            ("rights=read-only&level=objects", "rights=read-only"),
+        ] {
+            let Ok(Some(KeyChange::Add { access, .. })) = KeyChange::read(query) else { panic!("{query}") };
+            assert_eq!(access.to_string(), stored);
+            assert_eq!(Access::for_new_key(&access.to_request()), stored.parse());
+        }
+    }
+
+    #[test]
     fn what_is_misspelt_changes_nothing() {
         for target in [
             "/keys/a",
@@ -130,6 +147,10 @@ mod tests {
             "/keys/LODE1?name=a&name=b&rights=read-only",
             "/keys/LODE1?rights=read-only&enabled=true",
             "/keys/LODE1?rights=read-only&buckets=photos",
+            "/keys/LODE1?rights=read-write&level=root",
+            "/keys/LODE1?rights=read-write&level=objects&level=admin",
+            "/keys/LODE1?rights=read-write&bucket=photos&level=admin",
+            "/keys/LODE1?rights=read-write&prefix=a&level=buckets",
         ] {
             assert!(parse(target).is_err(), "{target}");
         }

@@ -1,16 +1,17 @@
 //! What the clients of the S3 interface may do.
 //!
 //! Each [`AccessKey`] has an [`Access`]: it may read, write or both, in all buckets or in some, and in these everywhere
-//! or only below certain prefixes. [`Access::allows`] decides about a call before its body is read:
+//! or only below certain prefixes. To *manage* a bucket, it also needs a [level](Access::level) above that of objects.
+//! [`Access::allows`] decides about a call before its body is read:
 //!
 //! | call | what the key needs |
 //! |---|---|
 //! | list buckets | nothing; the response shows the buckets that it [sees](Access::sees) |
 //! | create a bucket | to write in all buckets, without prefixes; or to write in some buckets, and this is one of them |
 //! | create it with settings | [more](Access::sets_up) |
-//! | delete a bucket | to write in all buckets, without prefixes |
+//! | delete a bucket | to write in all buckets, without prefixes, and to manage them |
 //! | HEAD, location, read a setting of a bucket | to see the bucket |
-//! | change a setting of a bucket | to read and write the whole bucket; in one with locks, some changes take more |
+//! | change a setting of a bucket | to read and write the whole bucket, and to manage it; in one with locks, some changes take more |
 //! | list objects or versions | to read below the prefix of the listing |
 //! | list uploads | to write below the prefix of the listing |
 //! | GET, HEAD, attributes, read tags and other settings of an object | to read the key |
@@ -18,7 +19,7 @@
 //! | change the ACL of an object, if the bucket uses [ACLs](super::acl) | to read and write the key |
 //! | copy | to write the key and to read the source |
 //! | delete several objects | to write somewhere in the bucket; then [to write](Access::may) each of the keys |
-//! | get round a retention in governance mode | to write in all buckets, without prefixes |
+//! | get round a retention in governance mode | the same as to delete a bucket |
 //! | upload from a form | to write the key in the form, with the key that signed the form |
 //!
 //! The [`BucketPolicy`] of a bucket may allow more, or deny something: a [`BucketGuard`] decides with both. Users and their
@@ -94,14 +95,14 @@ impl Access {
             BucketOperation::Create { .. } => {
                 self.creates_buckets() || (self.rights.include(Right::Write) && self.buckets.contains(bucket))
             }
-            BucketOperation::Delete => self.creates_buckets(),
+            BucketOperation::Delete => self.manages_all_buckets(),
             BucketOperation::Head
             | BucketOperation::Location
             | BucketOperation::Setting { action: SettingAction::Get, .. } => self.sees(bucket),
             BucketOperation::Setting {
                 action: SettingAction::Put | SettingAction::PutAcl(_) | SettingAction::Delete,
                 ..
-            } => may(Right::Read, "") && may(Right::Write, ""),
+            } => self.configures(bucket),
             BucketOperation::List(list) => may(Right::Read, &list.prefix),
             BucketOperation::ListVersions(list) => may(Right::Read, &list.prefix),
             BucketOperation::ListUploads(list) => may(Right::Write, &list.prefix),

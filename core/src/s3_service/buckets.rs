@@ -132,7 +132,7 @@ impl Service {
             }
         } else if has_settings && !cx.client.access().is_some_and(|access| access.sets_up(&bucket)) {
             let message = "This access key may create the bucket only without settings: settings need an access key \
-                 that can read and write the whole bucket.";
+                 that was created with --bucket-settings.";
             return Err(S3Error::new(ErrorCode::AccessDenied).with_message(message));
         }
         let steps = self.in_steps();

@@ -30,7 +30,7 @@ const ABOUT_BACKUPS =
   "It can read, list and upload objects, but cannot remove a version or change a setting. Without versioning it cannot overwrite or delete.";
 
 const ABOUT_FULL_ACCESS =
-  "Without restrictions, this access key has full permissions: it can also create access keys and drain servers.";
+  "This access key has full permissions: it can also create permanent access keys and users, and drain servers.";
 
 /** @param {import("../app.js").Page} page */
 export async function createKey({ session, signal, refresh }) {
@@ -55,30 +55,24 @@ export async function createKey({ session, signal, refresh }) {
 /** @param {Session} session @param {string[] | null} existing The names of all buckets, if they are known. */
 function optionFields(session, existing) {
   const title = input("", { required: true, maxlength: 100, placeholder: "nightly-backup" });
-  const permissions = select(PERMISSIONS, isOperator(session) ? "read-write" : "owner");
+  const permissions = select(PERMISSIONS, "read-write");
   const buckets = input("", { placeholder: "All buckets" });
   const prefixes = lines([], { placeholder: "All objects" });
   const editor = policyEditor("", "Paste a policy. The access key can do only what both this policy and its owner may do.");
   const owner = input("", { placeholder: "Optional" });
   const expires = input("", { type: "datetime-local" });
-  const places = h(
-    "div",
-    { class: "columns" },
-    field("Buckets", buckets, "Separated by commas."),
-    field("Prefixes", prefixes.control, "One per line, such as reports/2026/."),
-  );
+  const prefixField = field("Prefixes", prefixes.control, "One per line, such as reports/2026/.");
+  const places = h("div", { class: "columns" }, field("Buckets", buckets, "Separated by commas."), prefixField);
   const remarks = h("div", { class: "stack" });
 
   /** @returns {Options} */
   const read = () => {
     const chosen = /** @type {Permissions} */ (permissions.value);
     const bucketList = takesPlaces(chosen) ? buckets.value.split(/[\s,]+/).filter(Boolean) : [];
-    const prefixList = takesPlaces(chosen) ? prefixes.read() : [];
-    const isLimited = bucketList.length > 0 || prefixList.length > 0;
+    const prefixList = takesPrefixes(chosen) ? prefixes.read() : [];
     return {
       name: title.value,
-      // No key can do more than its owner, so this leaves the owner's permissions within these buckets and prefixes.
-      permissions: chosen === "owner" && isLimited ? "read-write" : chosen,
+      permissions: chosen,
       buckets: bucketList,
       prefixes: prefixList,
       policy: chosen === "policy" ? editor.read().trimEnd() : "",
@@ -89,6 +83,7 @@ function optionFields(session, existing) {
   const update = () => {
     const options = read();
     places.hidden = !takesPlaces(options.permissions);
+    prefixField.hidden = !takesPrefixes(options.permissions);
     editor.shown.hidden = options.permissions !== "policy";
     const missing = options.buckets.filter((bucket) => existing && !existing.includes(bucket));
     fill(
@@ -116,9 +111,28 @@ function optionFields(session, existing) {
   return { shown: [shown, remarks], read, blame: editor.blame };
 }
 
-/** Metrics cover all buckets, and a policy names its own. @param {Permissions} permissions */
+/** Metrics and administration cover all buckets, and a policy names its own. @param {Permissions} permissions */
 function takesPlaces(permissions) {
-  return permissions !== "metrics" && permissions !== "policy";
+  return permissions !== "metrics" && permissions !== "owner" && permissions !== "policy";
+}
+
+/** Settings apply to a whole bucket. @param {Permissions} permissions */
+function takesPrefixes(permissions) {
+  return takesPlaces(permissions) && permissions !== "settings";
+}
+
+/** How the server names these permissions. @param {Permissions} permissions @returns {{ rights: string, level?: string }} */
+function rightsAndLevel(permissions) {
+  switch (permissions) {
+    case "owner":
+      return { rights: "read-write", level: "admin" };
+    case "settings":
+      return { rights: "read-write", level: "buckets" };
+    case "metrics":
+      return { rights: "metrics" };
+    default:
+      return { rights: permissions, level: "objects" };
+  }
 }
 
 /** Only service accounts have an owner, an expiry or a policy, and `lode key create` decides in the same way. @param {Session} session @param {Options} options */
@@ -128,18 +142,13 @@ function fitsOrdinaryKey(session, { permissions, owner, expires }) {
 
 /** @param {Session} session @param {Options} options */
 function hasFullAccess(session, options) {
-  if (options.permissions === "owner") return isOperator(session) && !options.owner;
-  const isLimited = options.buckets.length > 0 || options.prefixes.length > 0;
-  return options.permissions === "read-write" && !isLimited && fitsOrdinaryKey(session, options);
+  return options.permissions === "owner" && isOperator(session) && !options.owner;
 }
 
 /** @param {Options} options @param {Credentials} credentials */
 async function addOrdinaryKey({ name: title, permissions, buckets, prefixes }, credentials) {
   /** @type {[string, string][]} */
-  const parameters = [
-    ["name", title],
-    ["rights", permissions === "owner" ? "read-write" : permissions],
-  ];
+  const parameters = [["name", title], ...Object.entries(rightsAndLevel(permissions))];
   for (const bucket of buckets) parameters.push(["bucket", bucket]);
   for (const prefix of prefixes) parameters.push(["prefix", prefix]);
   await call("PUT", `keys/${credentials.id}?${query(parameters)}`, { headers: { "x-lode-secret": credentials.secret } });
@@ -169,7 +178,7 @@ function limitsOf({ permissions, buckets, prefixes, policy }) {
     case "backup":
       return { backup: { buckets, prefixes } };
     default:
-      return { scope: { rights: permissions, buckets, prefixes } };
+      return { scope: { ...rightsAndLevel(permissions), buckets, prefixes } };
   }
 }
 

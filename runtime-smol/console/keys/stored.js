@@ -2,11 +2,13 @@
 // This module gives both one shape, so that pages need not tell them apart.
 
 import { admin, isInPerson, may } from "../lib/admin.js";
-import { call, isOperator, isUnlimited } from "../lib/http.js";
+import { call, isOperator } from "../lib/http.js";
 
 /** @typedef {import("../app.js").Page} Page */
 /** @typedef {import("../lib/http.js").Key} Key */
 /** @typedef {import("./permissions.js").Permissions} Permissions */
+
+/** @typedef {{ rights: Permissions, level?: Key["level"], buckets: string[], prefixes: string[] }} Scope */
 
 /**
  * @typedef {object} AccessKey
@@ -14,6 +16,7 @@ import { call, isOperator, isUnlimited } from "../lib/http.js";
  * @property {string} name
  * @property {boolean} isEnabled
  * @property {Permissions | "full"} permissions
+ * @property {boolean} deletesBuckets
  * @property {string[]} buckets Empty for all.
  * @property {string[]} prefixes Empty for all.
  * @property {string} [owner]
@@ -28,7 +31,7 @@ import { call, isOperator, isUnlimited } from "../lib/http.js";
  * @property {string} parentUser
  * @property {"on" | "off"} accountStatus
  * @property {boolean} impliedPolicy Whether it has no policy of its own.
- * @property {{ rights: Permissions, buckets: string[], prefixes: string[] } | null} scope Null if its policy is hand-written.
+ * @property {Scope | null} scope Null if its policy is hand-written.
  * @property {string} name
  * @property {string} expiration 1970 stands for none.
  */
@@ -51,7 +54,8 @@ async function readOrdinaryKeys({ session, signal }) {
       id: key.id,
       name: key.name,
       isEnabled: key.enabled,
-      permissions: permissionsOf(key),
+      permissions: key.metrics === "only" ? "metrics" : permissionsOf(key),
+      deletesBuckets: deletesBuckets(key),
       buckets: key.buckets,
       prefixes: key.prefixes,
       setEnabled: (isEnabled) => call("PUT", `${address}?enabled=${isEnabled}`),
@@ -60,10 +64,15 @@ async function readOrdinaryKeys({ session, signal }) {
   });
 }
 
-/** @param {Key} key */
-function permissionsOf(key) {
-  if (isUnlimited(key)) return "full";
-  return key.metrics === "only" ? "metrics" : key.rights;
+/** @param {Scope} scope */
+function permissionsOf({ rights, level }) {
+  if (level === "admin") return "full";
+  return level === "buckets" && rights === "read-write" ? "settings" : rights;
+}
+
+/** @param {Scope} scope */
+function deletesBuckets({ level, buckets }) {
+  return level === "buckets" && buckets.length === 0;
 }
 
 /** @param {Page} page @returns {Promise<AccessKey[]>} */
@@ -85,7 +94,8 @@ async function readAccounts({ session, signal }) {
       id: accessKey,
       name,
       isEnabled: accountStatus === "on",
-      permissions: scope?.rights ?? (impliedPolicy ? "owner" : "policy"),
+      permissions: scope ? permissionsOf(scope) : impliedPolicy ? "owner" : "policy",
+      deletesBuckets: scope ? deletesBuckets(scope) : false,
       buckets: scope?.buckets ?? [],
       prefixes: scope?.prefixes ?? [],
       owner: seesAll ? (users[parentUser]?.signsOnAs ?? parentUser) : undefined,

@@ -39,7 +39,7 @@ export async function refuseExisting(found, what) {
 }
 
 /**
- * The places that a user's policies name, such as `homes/ada/*`. They are only guesses to ask the server about.
+ * The places that the policies of a user and of their access key name, such as `homes/ada/*`. They are only guesses to ask the server about.
  * @param {Session} session
  * @param {AbortSignal} signal
  */
@@ -48,7 +48,7 @@ export async function placesOf({ member }, signal) {
   /** @type {{ Policy: Policy | null } | null} */
   const account = await unless(admin("GET", "accountinfo", {}, { signal }), 403, 404);
   const allowed = account?.Policy?.Statement?.flatMap(({ Effect, Resource = [] }) => (Effect === "Allow" ? Resource : []));
-  const places = allowed?.map((resource) =>
+  const places = [...(allowed ?? []), ...(member.places ?? [])].map((resource) =>
     resource
       .replace("arn:aws:s3:::", "")
       .replace(/\$\{aws:user(name|id)\}/g, () => member.principal)

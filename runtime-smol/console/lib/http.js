@@ -6,6 +6,7 @@
  * @property {string} name
  * @property {boolean} enabled
  * @property {"read-write" | "read-only" | "write-only"} rights
+ * @property {"objects" | "buckets" | "admin"} level What it may change.
  * @property {string[]} buckets Empty for all.
  * @property {string[]} prefixes Empty for all.
  * @property {"own-buckets" | "only"} [metrics] `only` for an access key that can do nothing else.
@@ -20,6 +21,7 @@
  * @property {string} name
  * @property {boolean} may_everything
  * @property {string[]} actions Those of administration.
+ * @property {string[]} [places] The resources that the access key's own policy names.
  */
 
 /**
@@ -204,12 +206,7 @@ export async function logOut() {
 
 /** Whether the session may do everything. @param {Session} session */
 export function isOperator({ key, member }) {
-  return member ? member.may_everything : isUnlimited(key);
-}
-
-/** @param {Key} key */
-export function isUnlimited(key) {
-  return key.rights === "read-write" && key.buckets.length === 0 && key.prefixes.length === 0;
+  return member ? member.may_everything : key.level === "admin";
 }
 
 /** Whether it is known that the plain interface requires no key. @param {AbortSignal} signal */

@@ -56,6 +56,7 @@ function permissionsOf(key) {
   return [
     key.permissions === "full" ? badge("Full access", "busy") : PERMISSIONS[key.permissions],
     reach && h("p", { class: "hint" }, name(reach)),
+    key.deletesBuckets && h("p", { class: "hint" }, "Can delete buckets"),
     key.owner && h("p", { class: "hint" }, "Belongs to ", name(key.owner)),
   ];
 }

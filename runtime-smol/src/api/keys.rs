@@ -5,7 +5,7 @@
 
 use http_types::{Method, StatusCode};
 use lode_core::api_server::messages::versions::VersionOperation;
-use lode_core::auth::access_key::{AccessKey, MetricsScope, SecretKey};
+use lode_core::auth::access_key::{AccessKey, Level, MetricsScope, SecretKey};
 use lode_core::auth::identity::Name;
 use lode_core::catalog::interface::{Answer, Request};
 use lode_core::catalog::query;
@@ -29,6 +29,9 @@ const SECRET: &str = "x-lode-secret";
 const ESCAPED_SECRET: &str = "x-lode-secret-escaped";
 
 const NO_SUCH_KEY: &str = "no access key has this ID: `lode key list` shows the IDs. To change the root key, restart the servers with a new one";
+
+const IS_TAKEN: &str =
+    "an access key with this ID already exists, with another secret, name or permissions: see `lode key list`";
 
 /// Answers a request about keys.
 ///
@@ -62,9 +65,7 @@ pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result
             Reply::json(StatusCode::Ok, &Keys { keys: keys.iter().map(KeyRow::from_key).collect() })
         }
         KeyAnswer::NoSuchKey => Reply::error(StatusCode::NotFound, "no_such_key", NO_SUCH_KEY),
-        KeyAnswer::IsTaken => {
-            Reply::error(StatusCode::Conflict, "key_exists", "an access key with this ID already exists")
-        }
+        KeyAnswer::IsTaken => Reply::error(StatusCode::Conflict, "key_exists", IS_TAKEN),
     })
 }
 
@@ -106,11 +107,12 @@ pub(super) struct KeyRow<'a> {
     name: &'a str,
     enabled: bool,
     rights: String,
+    level: Level,
     /// Empty for all.
     buckets: Vec<&'a str>,
     /// Empty for all.
     prefixes: Vec<&'a str>,
-    /// `own-buckets`, or `only` for a metrics-only key. Other access keys have the same row as in earlier releases.
+    /// `own-buckets`, or `only` for a metrics-only key.
     #[serde(skip_serializing_if = "Option::is_none")]
     metrics: Option<&'static str>,
     created: String,
@@ -124,6 +126,7 @@ impl<'a> KeyRow<'a> {
             name: &key.name,
             enabled: key.is_enabled,
             rights: key.access.rights.to_string(),
+            level: key.access.level,
             buckets: key.access.buckets.iter().map(lode_core::object::Bucket::as_str).collect(),
             prefixes: key.access.prefixes.iter().map(lode_core::object::Key::as_str).collect(),
             metrics: if key.is_metrics_only() { Some("only") } else { limited_scope },

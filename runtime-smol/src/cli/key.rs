@@ -5,7 +5,7 @@
 //! both, so that the user need not know the kind.
 
 use http_types::Method;
-use lode_core::auth::access_key::{Access, KeyId};
+use lode_core::auth::access_key::{Access, KeyId, Level};
 use lode_smol::catalog::root_key::RootKey;
 use lode_smol::http::client::Request;
 use serde::{Deserialize, Serialize};
@@ -41,6 +41,8 @@ struct Row {
     name: String,
     enabled: bool,
     rights: String,
+    /// Servers of earlier releases omit it.
+    level: Option<Level>,
     buckets: Vec<String>,
     prefixes: Vec<String>,
     /// This is `only` for a key that can read nothing but metrics. Servers of earlier releases omit it.
@@ -69,6 +71,8 @@ struct NewKey<'a> {
     secret: &'a str,
     name: &'a str,
     rights: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    level: Option<Level>,
     buckets: Vec<String>,
     prefixes: Vec<String>,
 }
@@ -113,12 +117,12 @@ async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
         let scoped = args.rights().to_string();
         let rights = if args.backup {
             "backup"
-        } else if args.is_restricted() {
-            &scoped
         } else if args.policy.is_some() {
             "own policy"
-        } else {
+        } else if args.admin {
             "same as user"
+        } else {
+            &scoped
         };
         return print_new_key(&key, args, rights, output);
     }
@@ -127,7 +131,7 @@ async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
 
 async fn create_standalone_key(key: &RootKey, args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
     let access = requested_access(args);
-    let permissions = if args.metrics { "rights=metrics".to_owned() } else { access.to_string() };
+    let permissions = if args.metrics { "rights=metrics".to_owned() } else { access.to_request() };
     let id = escape_for_query(key.access_key().as_ref());
     let target = format!("/keys/{id}?name={}&{permissions}", escape_for_query(args.name.as_ref()));
     let secret = key.secret().expose();
@@ -171,6 +175,7 @@ fn print_new_key(key: &RootKey, args: &CreateKeyArgs, rights: &str, output: Outp
         secret: key.secret().expose(),
         name: &args.name,
         rights: if args.metrics { "metrics" } else { rights },
+        level: args.level(),
         buckets: args.buckets.iter().map(ToString::to_string).collect(),
         prefixes: args.prefixes.iter().map(ToString::to_string).collect(),
     };
@@ -188,6 +193,7 @@ fn requested_access(args: &CreateKeyArgs) -> Access {
         rights: args.rights(),
         buckets: args.buckets.iter().cloned().collect(),
         prefixes: args.prefixes.iter().cloned().collect(),
+        level: args.level().unwrap_or(Level::Objects),
     }
 }
 
@@ -308,7 +314,7 @@ fn account_table(accounts: &[ServiceAccount]) -> String {
         table.row(printable_row([
             account.id.as_str().unwrap_or_default(),
             account.name.as_str().unwrap_or_default(),
-            scope.map_or(account.rights, |scope| &scope.rights),
+            &scope.map_or_else(|| account.rights.to_owned(), |scope| describe_rights(&scope.rights, scope.level)),
             account.user.as_str().unwrap_or_default(),
             account.expires.as_deref().unwrap_or_default(),
             &places.map(|scope| join_or_all(&scope.buckets)).unwrap_or_default(),
@@ -319,18 +325,30 @@ fn account_table(accounts: &[ServiceAccount]) -> String {
     table.render(false)
 }
 
+/// The text in the column RIGHTS.
+fn describe_rights(rights: &str, level: Option<Level>) -> String {
+    match level {
+        None | Some(Level::Objects) => rights.to_owned(),
+        // Changing the settings also needs the permission to read.
+        Some(Level::Buckets) if rights == "write-only" => format!("{rights}, delete buckets"),
+        Some(Level::Buckets) => format!("{rights}, bucket settings"),
+        Some(Level::Admin) => "admin".to_owned(),
+    }
+}
+
 fn join_or_all(texts: &[String]) -> String {
     if texts.is_empty() { "all".to_owned() } else { texts.join(" ") }
 }
 
 fn key_table(keys: &Keys) -> String {
     let mut table = Table::new(&["ID", "NAME", "RIGHTS", "BUCKETS", "PREFIXES", ""]);
-    for Row { id, name, enabled, rights, buckets, prefixes, metrics } in &keys.keys {
+    for Row { id, name, enabled, rights, level, buckets, prefixes, metrics } in &keys.keys {
         let state = if *enabled { "" } else { "disabled" };
         if metrics.as_deref() == Some("only") {
             table.row(printable_row([id, name, "metrics", "", "", state]));
         } else {
-            table.row(printable_row([id, name, rights, &join_or_all(buckets), &join_or_all(prefixes), state]));
+            let rights = describe_rights(rights, *level);
+            table.row(printable_row([id, name, &rights, &join_or_all(buckets), &join_or_all(prefixes), state]));
         }
     }
     table.render(false)
@@ -348,11 +366,11 @@ mod tests {
     fn keys_are_listed_with_what_they_may_do() {
         let body = r#"{"keys":[
             {"id":"LODEA","name":"web\n","enabled":true,"rights":"read-only","buckets":["films","photos"],"prefixes":["a/"],"created":""},
-            {"id":"LODEB","name":"","enabled":false,"rights":"read-write","buckets":[],"prefixes":[],"created":""}]}"#;
+            {"id":"LODEB","name":"","enabled":false,"rights":"read-write","level":"admin","buckets":[],"prefixes":[],"created":""}]}"#;
         let expected = "\
-ID     NAME   RIGHTS      BUCKETS       PREFIXES
-LODEA  web\\n  read-only   films photos  a/
-LODEB         read-write  all           all       disabled
+ID     NAME   RIGHTS     BUCKETS       PREFIXES
+LODEA  web\\n  read-only  films photos  a/
+LODEB         admin      all           all       disabled
 ";
         assert_eq!(key_table(&serde_json::from_str(body).unwrap()), expected);
     }

@@ -179,7 +179,7 @@ fn clients_of(api: SocketAddr) -> Vec<Client> {
         ("stranger", ["--bucket", "elsewhere"].as_slice()),
         ("reader", &["--read-only", "--bucket", "objects", "--bucket", "photos"]),
         ("writer", &["--write-only", "--bucket", "objects", "--bucket", "photos"]),
-        ("operator", &[]),
+        ("operator", &["--admin"]),
     ] {
         let made = lode::run(&[&["key", "create", name, "--json", "--server", &api.to_string()], more].concat());
         let made: serde_json::Value = serde_json::from_slice(&made.stdout).expect("a key in JSON");

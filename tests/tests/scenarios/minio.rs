@@ -49,7 +49,15 @@ fn health_checks_and_web_pages_are_answered_as_by_minio() {
     assert_eq!(on_one_machine.header("X-Minio-Write-Quorum"), Some("2"));
 
     fs::write(&key, format!("AWS_ACCESS_KEY_ID={USER}\nAWS_SECRET_ACCESS_KEY='{PASSWORD}'\n")).expect("it is ours");
-    store.run(lode::command().args(["key", "create", "--from", &key, "--server", &store.dev.apis[0].to_string()]));
+    store.run(lode::command().args([
+        "key",
+        "create",
+        "--admin",
+        "--from",
+        &key,
+        "--server",
+        &store.dev.apis[0].to_string(),
+    ]));
     // A key reaches the object that has the path of a check.
     let _ = signed("PUT", &url("minio"), &[]).expect(200);
     let _ = signed("PUT", &url("minio/health/live"), &["--data-binary", "an object"]).expect(200);

@@ -173,7 +173,8 @@ fn a_drain_that_nobody_watches_ends_the_membership_until_it_is_cancelled() {
 fn a_dead_server_is_forgotten_by_all_but_not_with_the_last_copy() {
     let mut cluster = cluster(&[&[], &[], &[]], 2);
     let (api, key) = (cluster.apis[0].address.to_string(), cluster.root(9).display().to_string());
-    fs::write(&key, succeeded(&lode::run(&["key", "create", "--server", &api]))).expect("a file can be written");
+    fs::write(&key, succeeded(&lode::run(&["key", "create", "--admin", "--server", &api])))
+        .expect("a file can be written");
     put(&cluster, 3);
     wait_until_remembered(&cluster);
     let dead = cluster.datas[2].address.to_string();
@@ -220,7 +221,8 @@ fn a_version_that_is_overwritten_while_forget_checks_it_is_not_lost() {
     wait::until_true(LIMIT, "the API server is ready", || cluster::is_ready(api));
     cluster::wait_until_known(api, &addresses);
     let (server, key) = (api.to_string(), cluster.root(9).display().to_string());
-    fs::write(&key, succeeded(&lode::run(&["key", "create", "--server", &server]))).expect("a file can be written");
+    fs::write(&key, succeeded(&lode::run(&["key", "create", "--admin", "--server", &server])))
+        .expect("a file can be written");
     put(&cluster, 1);
     let (old_blob, _) = held(&cluster).pop_first().expect("the object has a blob");
     cluster.datas[2].kill();

@@ -55,7 +55,7 @@ impl Doors {
         let mut doors = Self { dev, keys: Vec::new(), folder, _claim: claim };
         doors.keys.push(Key { name: "root", id: line("LODE_ROOT_KEY="), secret: line("LODE_ROOT_SECRET=") });
         for (name, more) in [
-            ("full", [].as_slice()),
+            ("full", ["--admin"].as_slice()),
             ("reader", &["--read-only"]),
             ("writer", &["--write-only"]),
             ("a", &["--bucket", "objects", "--prefix", "a/"]),

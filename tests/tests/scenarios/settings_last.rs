@@ -90,7 +90,7 @@ impl Store {
         send(
             self.address,
             user,
-            &format!("PUT /keys/{id}?rights=read-write"),
+            &format!("PUT /keys/{id}?rights=read-write&level=admin"),
             &["-H", "x-lode-secret: secret-of-a-key"],
         )
     }

@@ -1,9 +1,12 @@
 //! What an access key may do, and where.
 
 use alloc::collections::BTreeSet;
+use alloc::format;
 use alloc::string::{String, ToString as _};
 use core::fmt;
 use core::str::FromStr;
+
+use serde::{Deserialize, Serialize};
 
 use crate::base::name::escape::{escape_except, is_unreserved, unescape};
 use crate::object::{Bucket, Key};
@@ -16,6 +19,9 @@ use crate::object::{Bucket, Key};
 /// values, everything except letters, digits and `-._~/` is escaped. Unknown parts are refused instead of ignored, so that an
 /// older release never allows more than a newer one intended.
 ///
+/// Without `level=objects` or `level=buckets`, a text stands for the highest [`Level`] that its other parts permit. Only a
+/// request for a [new access key](Self::for_new_key) gets the lowest.
+///
 /// `rights=metrics` on its own is read as access to no bucket. It is written in a form that earlier releases understand.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Access {
@@ -24,6 +30,19 @@ pub struct Access {
     pub buckets: BTreeSet<Bucket>,
     /// Object keys must begin with one of these, in each of the buckets. An empty set means all objects.
     pub prefixes: BTreeSet<Key>,
+    pub level: Level,
+}
+
+/// What an access key may change. Each level includes those before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Level {
+    /// Objects. It may also create a bucket without settings, because tools such as rclone try that before they upload.
+    Objects,
+    /// The settings of the buckets that it may read and write entirely. If it may write to all buckets, it may also delete them.
+    Buckets,
+    /// The whole store, including its users, access keys and disks.
+    Admin,
 }
 
 /// Whether an access key may read, write or both.
@@ -43,26 +62,72 @@ pub enum Right {
 }
 
 impl Access {
-    /// Permission to read and write all objects in all buckets.
-    pub const FULL: Self = Self { rights: Rights::ReadWrite, buckets: BTreeSet::new(), prefixes: BTreeSet::new() };
+    /// Permission to do everything.
+    pub const FULL: Self =
+        Self { rights: Rights::ReadWrite, buckets: BTreeSet::new(), prefixes: BTreeSet::new(), level: Level::Admin };
+
+    /// Parses the permissions that a client requests for a new access key. It works only with objects, unless the text names
+    /// another level.
+    ///
+    /// # Errors
+    /// If the text is invalid.
+    pub fn for_new_key(text: &str) -> Result<Self, AccessError> {
+        Self::parse(text, |_| Level::Objects)
+    }
+
+    /// The text with its level spelled out, as [`for_new_key`](Self::for_new_key) reads it.
+    #[must_use]
+    pub fn to_request(&self) -> String {
+        let without_level = Self { level: self.highest_level(), ..self.clone() };
+        format!("{without_level}&level={}", self.level)
+    }
 
     /// No permissions at all. An empty set of buckets would mean all buckets, so this names an internal bucket that no client can
     /// use.
     pub(crate) fn none() -> Self {
-        Self { rights: Rights::ReadOnly, buckets: [Bucket::uploads()].into(), prefixes: BTreeSet::new() }
+        Self {
+            rights: Rights::ReadOnly,
+            buckets: [Bucket::uploads()].into(),
+            prefixes: BTreeSet::new(),
+            level: Level::Objects,
+        }
     }
 
-    /// Whether the access key may create and delete any bucket.
+    /// The highest level that goes with these rights, buckets and prefixes.
+    fn highest_level(&self) -> Level {
+        if !self.prefixes.is_empty() {
+            return Level::Objects;
+        }
+        match (self.rights, self.buckets.is_empty()) {
+            (Rights::ReadWrite, true) => Level::Admin,
+            (Rights::ReadWrite, false) | (Rights::WriteOnly, true) => Level::Buckets,
+            (Rights::WriteOnly, false) | (Rights::ReadOnly, _) => Level::Objects,
+        }
+    }
+
+    /// Whether the access key may create any bucket.
     #[must_use]
     pub fn creates_buckets(&self) -> bool {
         self.rights.include(Right::Write) && self.buckets.is_empty() && self.prefixes.is_empty()
+    }
+
+    /// Whether the access key may delete any bucket, and bypass retentions in governance mode.
+    #[must_use]
+    pub fn manages_all_buckets(&self) -> bool {
+        self.level >= Level::Buckets && self.creates_buckets()
+    }
+
+    /// Whether the access key may change this bucket's settings.
+    #[must_use]
+    pub fn configures(&self, bucket: &Bucket) -> bool {
+        self.level >= Level::Buckets && self.may(Right::Read, bucket, "") && self.may(Right::Write, bucket, "")
     }
 
     /// Whether the access key may configure this bucket while creating it, with locks, tags, an object ownership or an ACL. An
     /// access key that is limited to some buckets needs the same permissions for this as for changing those settings later.
     #[must_use]
     pub fn sets_up(&self, bucket: &Bucket) -> bool {
-        self.creates_buckets() || (self.may(Right::Read, bucket, "") && self.may(Right::Write, bucket, ""))
+        self.manages_all_buckets() || self.configures(bucket)
     }
 
     /// Whether the access key may read or write the object with this object key. If `key` is a prefix, the answer is about all
@@ -109,6 +174,22 @@ impl fmt::Display for Rights {
     }
 }
 
+impl Level {
+    const fn as_str(self) -> &'static str {
+        match self {
+            Self::Objects => "objects",
+            Self::Buckets => "buckets",
+            Self::Admin => "admin",
+        }
+    }
+}
+
+impl fmt::Display for Level {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
 impl fmt::Display for Access {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "rights={}", self.rights)?;
@@ -119,6 +200,9 @@ impl fmt::Display for Access {
             let stays_unescaped = |byte| is_unreserved(byte) || byte == b'/';
             write!(f, "&prefix={}", escape_except(prefix.as_str().as_bytes(), stays_unescaped))?;
         }
+        if self.level < self.highest_level() {
+            write!(f, "&level={}", self.level)?;
+        }
         Ok(())
     }
 }
@@ -127,10 +211,17 @@ impl FromStr for Access {
     type Err = AccessError;
 
     fn from_str(text: &str) -> Result<Self, AccessError> {
+        Self::parse(text, Self::highest_level)
+    }
+}
+
+impl Access {
+    fn parse(text: &str, default_level: fn(&Self) -> Level) -> Result<Self, AccessError> {
         if text == "rights=metrics" {
             return Ok(Self::none());
         }
         let mut rights = None;
+        let mut level = None;
         let mut buckets = BTreeSet::new();
         let mut prefixes = BTreeSet::new();
         for part in text.split('&') {
@@ -144,6 +235,11 @@ impl FromStr for Access {
                     }
                     rights = Some(parsed);
                 }
+                "level" => {
+                    if level.replace(parse_level(&value)?).is_some() {
+                        return Err(AccessError::invalid(&value, "give the level only once"));
+                    }
+                }
                 "bucket" => {
                     buckets.insert(value.parse::<Bucket>().map_err(|error| AccessError::invalid(&value, error))?);
                 }
@@ -153,7 +249,14 @@ impl FromStr for Access {
                 _ => return Err(AccessError::unknown(part)),
             }
         }
-        Ok(Self { rights: rights.ok_or(AccessError::Rights)?, buckets, prefixes })
+        let mut access = Self { rights: rights.ok_or(AccessError::Rights)?, buckets, prefixes, level: Level::Objects };
+        access.level = level.unwrap_or_else(|| default_level(&access));
+        if access.level > access.highest_level() {
+            let reason =
+                "level=buckets needs rights=read-write without a prefix, and level=admin also allows no bucket";
+            return Err(AccessError::invalid(access.level.as_str(), reason));
+        }
+        Ok(access)
     }
 }
 
@@ -174,13 +277,18 @@ fn parse_rights(value: &str) -> Result<Rights, AccessError> {
     }
 }
 
+fn parse_level(value: &str) -> Result<Level, AccessError> {
+    let found = [Level::Objects, Level::Buckets, Level::Admin].into_iter().find(|level| level.as_str() == value);
+    found.ok_or_else(|| AccessError::invalid(value, "the level must be objects, buckets or admin"))
+}
+
 /// Why a text is not a valid [`Access`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AccessError {
     #[error("give the access key's permissions exactly once: rights=read-only, rights=write-only or rights=read-write")]
     Rights,
     /// A part that this release does not know.
-    #[error("{part:?} is not rights=RIGHTS, bucket=NAME or prefix=TEXT")]
+    #[error("{part:?} is not rights=RIGHTS, bucket=NAME, prefix=TEXT or level=LEVEL")]
     Unknown { part: String },
     #[error("{value:?}: {reason}")]
     Invalid { value: String, reason: String },

@@ -1,7 +1,7 @@
 //! What protects locked objects from the keys that write them. Such a key can often change the settings of its bucket. It
 //! must not give itself the right to get round retentions in governance mode, or switch off the retention of new objects.
 //!
-//! Keys that can write to all buckets may do both, because they have that right already.
+//! Keys that can change the settings of all buckets may do both, because they have that right already.
 
 use super::BucketPolicy;
 use crate::auth::access_key::Access;
@@ -15,7 +15,7 @@ impl BucketPolicy {
     /// # Errors
     /// `AccessDenied` if the bucket has locks, and the policy would let somebody get round them.
     pub fn check_bypass(&self, settings: &BucketSettings, access: Option<&Access>) -> Result<(), S3Error> {
-        if settings.record.lock.is_none() || access.is_some_and(Access::creates_buckets) {
+        if settings.record.lock.is_none() || access.is_some_and(Access::manages_all_buckets) {
             return Ok(());
         }
         let old = settings.get(BucketSetting::Policy.name());
@@ -25,7 +25,7 @@ impl BucketPolicy {
         }
         Err(S3Error::new(ErrorCode::AccessDenied).with_message(
             "The bucket has Object Lock, and the policy would allow s3:BypassGovernanceRetention, which s3:* \
-             includes. Only access keys that can write to all buckets may allow that.",
+             includes. Only access keys that can change the settings of all buckets may allow that.",
         ))
     }
 }
@@ -39,11 +39,11 @@ impl BucketLock {
         let Some(old) = old.and_then(|old| old.default) else { return Ok(()) };
         let is_kept =
             self.default.is_some_and(|new| new.mode >= old.mode && new.period.duration() >= old.period.duration());
-        if is_kept || access.is_some_and(Access::creates_buckets) {
+        if is_kept || access.is_some_and(Access::manages_all_buckets) {
             return Ok(());
         }
         Err(S3Error::new(ErrorCode::AccessDenied).with_message(
-            "Only access keys that can write to all buckets may shorten, weaken or remove the default retention \
+            "Only access keys that can change the settings of all buckets may shorten, weaken or remove the default retention \
              of a bucket.",
         ))
     }

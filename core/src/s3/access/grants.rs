@@ -7,6 +7,7 @@
 //! | all allow it | one allows it | allowed, unless the policy of the bucket denies it |
 //! | all allow it | none is about it | allowed if the policy of the bucket, or an ACL for all keys, allows it |
 
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -112,6 +113,7 @@ impl Grants {
         for limit in &self.limits {
             match self.by(limit, need, &resource, context) {
                 Standing::Allowed(_) | Standing::OfKey(_) => {}
+                Standing::Silent(_) if self.locates_bucket(limit, need, context) => {}
                 Standing::Silent(action) => {
                     let origin = limit.first().map_or("its policy", |attached| &attached.origin);
                     return Standing::Refused(format!(
@@ -129,6 +131,19 @@ impl Grants {
             (current @ Standing::Refused(_), _) | (current, Standing::Allowed(_)) => current,
             (_, stricter) => stricter,
         }
+    }
+
+    /// Whether the need is that of HeadBucket, and the limit allows GetBucketLocation, which tells the same. No condition can allow
+    /// HeadBucket to an access key for a prefix without also letting it list the whole bucket.
+    fn locates_bucket(&self, limit: &[Attached], need: &Need<'_>, context: &RequestContext<'_>) -> bool {
+        let location = need.of_action("GetBucketLocation");
+        need.is_head_bucket() && matches!(self.by(limit, &location, &need.resource(), context), Standing::Allowed(_))
+    }
+
+    /// The resources that the Allow statements of the access key's own policies name, such as `photos/shared/*`.
+    pub(crate) fn places_in_limits(&self) -> BTreeSet<&str> {
+        let allowing = self.limits.iter().flat_map(|limit| rules(limit)).filter(|Place(_, rule)| !rule.denies());
+        allowing.flat_map(|Place(_, rule)| rule.named_resources()).map(String::as_str).collect()
     }
 
     /// The sets of policies that can only take permissions away.
@@ -280,7 +295,7 @@ impl Grants {
                 && !rules(policies).any(|Place(_, rule)| rule.denies() && rule.touches(ACTION, bucket, &self.principal))
         };
         self.restrictions().all(|limit| allow(limit))
-            && self.access.as_ref().map_or_else(|| allow(&self.policies), Access::creates_buckets)
+            && self.access.as_ref().map_or_else(|| allow(&self.policies), Access::manages_all_buckets)
     }
 
     /// For how much of the bucket the policies allow an action. This ignores a suspension, and a limited `access`.

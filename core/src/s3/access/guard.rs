@@ -460,11 +460,11 @@ impl BucketGuard {
         decide(call, context.head) == Some(Decision::Silent) && decide(&list, &head) == Some(Decision::Allowed)
     }
 
-    /// Whether a client may get round retentions in governance mode with a call that has this need. Keys that can create
+    /// Whether a client may get round retentions in governance mode with a call that has this need. Keys that manage all
     /// buckets may, unless the policy denies it. Others may if the policy allows it.
     #[must_use]
     pub fn may_bypass(&self, need: &Need<'_>, access: Option<&Access>, context: &RequestContext<'_>) -> bool {
-        let is_within = access.is_some_and(Access::creates_buckets);
+        let is_within = access.is_some_and(Access::manages_all_buckets);
         let decision = match &self.policy {
             Policy::Missing => Decision::Silent,
             Policy::Unknown => Decision::Denied,

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use proptest::prelude::*;
 
 use super::*;
-use crate::auth::access_key::{AccessKey, AccessKeyError, Rights, SecretKey};
+use crate::auth::access_key::{AccessKey, AccessKeyError, Level, Rights, SecretKey};
 use crate::object::Key;
 use crate::s3::request::RequestHead;
 
@@ -93,6 +93,17 @@ fn each_call_needs_its_rights() {
 }
 
 #[test]
+fn a_key_for_objects_loses_only_the_calls_that_change_buckets() {
+    for (line, expected) in CASES {
+        let changes_bucket = ["DELETE /photos", "PUT /photos?versioning", "DELETE /photos?policy", "PUT /other?policy"];
+        let expected = if changes_bucket.contains(line) { "" } else { expected };
+        let may = KEYS.iter().filter(|(_, access)| Access::for_new_key(access).unwrap().allows_call(&call(line)));
+        let may: Vec<_> = may.map(|(name, _)| *name).collect();
+        assert_eq!(may.join(" "), expected, "{line}");
+    }
+}
+
+#[test]
 fn a_text_that_says_more_than_is_known_allows_nothing() {
     for (text, error) in [
         ("", "\"\" is not rights="),
@@ -137,7 +148,7 @@ proptest! {
     ) {
         let buckets = buckets.iter().map(|name| name.parse().unwrap()).collect();
         let prefixes: BTreeSet<Key> = prefixes.iter().map(|prefix| prefix.parse().unwrap()).collect();
-        let access = Access { rights: Rights::ALL[rights].0, buckets, prefixes };
+        let access = Access { rights: Rights::ALL[rights].0, buckets, prefixes, level: Level::Objects };
         prop_assert_eq!(access.to_string().parse(), Ok(access));
     }
 

@@ -95,7 +95,7 @@ impl Grant {
             Self::Read => Purpose::ReadOnly,
             Self::Write => Purpose::ReadWrite,
         };
-        Scope { rights, buckets: [bucket.to_string()].into(), prefixes: Vec::new() }
+        Scope { rights, buckets: [bucket.to_string()].into(), prefixes: Vec::new(), level: None }
     }
 }
 

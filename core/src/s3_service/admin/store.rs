@@ -2,7 +2,7 @@
 
 mod server_info;
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
@@ -15,7 +15,7 @@ use crate::base::json::{Setting, to_value};
 use crate::base::time::WallTime;
 use crate::catalog::QUOTA;
 use crate::object::Bucket;
-use crate::s3::access::{ADMIN_ACTIONS, ON_BUCKETS};
+use crate::s3::access::{ADMIN_ACTIONS, Grants, ON_BUCKETS};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3_service::census::BucketUsage;
 use crate::s3_service::is_reserved;
@@ -105,6 +105,9 @@ struct ClientInfo<'a> {
     may_everything: bool,
     /// The admin actions that the client has, at least on some bucket.
     actions: Vec<&'static str>,
+    /// The resources that the access key's own policy names. The console finds the folders of a limited access key by them.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    places: BTreeSet<&'a str>,
     /// Where this server serves S3, for presigned URLs. Empty if it does not.
     s3_url: &'a str,
     /// When the credentials expire, in milliseconds since 1970.
@@ -233,6 +236,7 @@ impl Admin<'_> {
             expires_ms: self.login.member.as_ref().and_then(|member| Some(member.expires?.as_millis())),
             may_everything: self.has_all_permissions(),
             actions: ADMIN_ACTIONS.into_iter().filter(|action| self.may_use(action)).collect(),
+            places: self.client().grants().map(Grants::places_in_limits).unwrap_or_default(),
         }))
     }
 

@@ -5,7 +5,7 @@
 use std::time::{Duration, SystemTime};
 
 use http_types::Method;
-use lode_core::auth::access_key::KeyId;
+use lode_core::auth::access_key::{KeyId, Level};
 use lode_core::object::Bucket;
 use lode_smol::catalog::root_key::RootKey;
 use serde::{Deserialize, Serialize};
@@ -61,6 +61,9 @@ pub(in crate::cli) struct Scope {
     pub(in crate::cli) rights: String,
     pub(in crate::cli) buckets: Vec<String>,
     pub(in crate::cli) prefixes: Vec<String>,
+    /// Without a level, it works only with objects.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(in crate::cli) level: Option<Level>,
 }
 
 /// The response to `whoami`.
@@ -145,10 +148,12 @@ impl Admin {
     ) -> Result<(), Failure> {
         let buckets: Vec<_> = args.buckets.iter().map(ToString::to_string).collect();
         let prefixes: Vec<_> = args.prefixes.iter().map(ToString::to_string).collect();
-        let scope = (args.is_restricted() && !args.backup).then(|| Scope {
+        // Without a scope or a policy, a service account has all permissions of its owner.
+        let scope = args.level().filter(|level| *level != Level::Admin).map(|level| Scope {
             rights: args.rights().to_string(),
             buckets: buckets.clone(),
             prefixes: prefixes.clone(),
+            level: Some(level),
         });
         let policy = args.policy.as_deref().map(text_of).transpose()?;
         // The server treats an empty policy as none, and would give the access key all permissions of its owner.

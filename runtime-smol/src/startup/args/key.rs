@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
-use lode_core::auth::access_key::{KeyId, Rights};
+use lode_core::auth::access_key::{KeyId, Level, Rights};
 use lode_core::object::{Bucket, Key};
 
 use super::client::{ClusterArgs, OutputArgs};
@@ -25,8 +25,8 @@ pub(crate) struct KeyArgs {
 pub(crate) enum KeyAction {
     /// Create an access key and print its ID and secret; the secret is shown only once
     ///
-    /// An access key that may write to all buckets may also create and delete buckets. One that may write to some buckets may
-    /// create those. One that may read and write a whole bucket may change its settings.
+    /// Without options, it may read and write objects in all buckets, and create buckets. Changing a bucket's settings needs
+    /// --bucket-settings, and everything else needs --admin.
     #[command(visible_alias = "add")]
     Create(CreateKeyArgs),
     /// List access keys, without their secrets
@@ -48,8 +48,8 @@ pub(crate) enum KeyAction {
     /// This is for `lode api` and `lode dev`: `lode server` always requires an access key.
     ///
     /// While this is off (the default), anyone who can reach an API server can read, write and delete all objects, and create
-    /// access keys. The setting applies to all API servers. To turn it on, you need an access key with full permissions, so
-    /// that you cannot lock yourself out.
+    /// access keys. The setting applies to all API servers. To turn it on, you need the root key or one created with --admin,
+    /// so that you cannot lock yourself out.
     Require(RequireKeyArgs),
 }
 
@@ -106,6 +106,20 @@ pub(crate) struct CreateKeyArgs {
     #[arg(long, conflicts_with_all = ["read_only", "write_only", "backup", "policy", "buckets", "prefixes"])]
     pub(crate) metrics: bool,
 
+    /// Also allow changing the settings of its buckets, such as versioning and public access
+    ///
+    /// Without --bucket, it may also delete buckets, and bypass retentions in governance mode.
+    #[arg(long, conflicts_with_all = ["read_only", "write_only", "backup", "metrics", "policy", "prefixes"])]
+    pub(crate) bucket_settings: bool,
+
+    /// Allow everything, including managing users, access keys and disks
+    ///
+    /// With an owner, allow everything that the owner may do.
+    #[arg(long, conflicts_with_all = [
+        "read_only", "write_only", "backup", "metrics", "policy", "buckets", "prefixes", "bucket_settings",
+    ])]
+    pub(crate) admin: bool,
+
     /// Owner, whose permissions limit the access key [default: the calling user, if any]
     #[arg(long, value_name = "NAME")]
     pub(crate) user: Option<KeyId>,
@@ -145,9 +159,17 @@ pub(crate) struct OneKeyArgs {
 }
 
 impl CreateKeyArgs {
-    /// Whether an option limits what the access key may do with objects, or where.
-    pub(crate) const fn is_restricted(&self) -> bool {
-        self.read_only || self.write_only || !self.buckets.is_empty() || !self.prefixes.is_empty()
+    /// `None` for the kinds of access keys that have no level.
+    pub(crate) const fn level(&self) -> Option<Level> {
+        if self.backup || self.metrics || self.policy.is_some() {
+            None
+        } else if self.admin {
+            Some(Level::Admin)
+        } else if self.bucket_settings {
+            Some(Level::Buckets)
+        } else {
+            Some(Level::Objects)
+        }
     }
 
     pub(crate) const fn rights(&self) -> Rights {
@@ -178,11 +200,12 @@ Examples:
   lode key create
   lode key create web-server --bucket photos --prefix public/ --read-only
   (umask 077; lode key create backups --backup --bucket backups > backups.env)
+  lode key create terraform --bucket photos --bucket-settings
   lode key create ci --user ada --expires 90d
   lode key create prometheus --metrics
   lode key list
   lode key delete LODE7HW2N4C6VDPY3KFS
   lode key enable LODE2JX5QZ3M7KQRT4AB
   lode key disable LODE2JX5QZ3M7KQRT4AB
-  (umask 077; lode key create admin > admin.key) && lode key require on --key-file admin.key
+  (umask 077; lode key create admin --admin > admin.key) && lode key require on --key-file admin.key
 ";

@@ -42,7 +42,8 @@ fn a_server_that_trickles_sets_the_pace_of_neither_a_write_nor_a_read() {
     wait::until_true(LIMIT, "the API server is ready", || cluster::is_ready(api));
     cluster::wait_until_known(api, &addresses);
     let (server, key_file) = (api.to_string(), cluster.root(6).display().to_string());
-    fs::write(&key_file, lode::run(&["key", "create", "--server", &server]).stdout).expect("it can be written");
+    fs::write(&key_file, lode::run(&["key", "create", "--admin", "--server", &server]).stdout)
+        .expect("it can be written");
     let output = lode::run(&["redundancy", "set", "4+2", "--server", &server, "--key-file", &key_file]);
     assert!(output.status.success(), "{output:?}");
 

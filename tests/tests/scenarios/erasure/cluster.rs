@@ -38,7 +38,7 @@ impl Stage {
         options.extend(["--catalog".to_owned(), cluster.catalog()]);
         (0..2).for_each(|_| cluster.add_api_with(&options));
         cluster.wait_until_ready();
-        let key = lode::run(&["key", "create", "--server", &cluster.apis[0].address.to_string()]);
+        let key = lode::run(&["key", "create", "--admin", "--server", &cluster.apis[0].address.to_string()]);
         let key_file = cluster.root(0).display().to_string();
         fs::write(&key_file, key.stdout).expect("it can be written");
         let stage = Self { cluster, key_file, roots, disks };

@@ -316,6 +316,10 @@ impl<'a> Need<'a> {
         matches!(self.bucket_operation(), Some(BucketOperation::DeleteObjects))
     }
 
+    pub(in crate::s3::access) fn is_head_bucket(&self) -> bool {
+        matches!(self.bucket_operation(), Some(BucketOperation::Head))
+    }
+
     /// Whether the call changes the access control list of an object that exists.
     pub(in crate::s3::access) fn changes_acl_of_object(&self) -> bool {
         self.call().is_some_and(Call::writes)

@@ -202,6 +202,14 @@ impl Rule {
         self.statement.effect == Effect::Deny
     }
 
+    /// The patterns in its `Resource`, without the start of the ARN.
+    pub(crate) fn named_resources(&self) -> &[String] {
+        match &self.statement.resources {
+            Listed::These(patterns) => patterns,
+            Listed::Others(_) => &[],
+        }
+    }
+
     pub(super) fn is_about_all(&self) -> bool {
         match &self.statement.resources {
             Listed::These(patterns) => patterns.iter().any(|pattern| matches!(&**pattern, "*" | "*/*")),

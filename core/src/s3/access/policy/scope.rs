@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::document::{malformed, text_with_statements};
 use super::{IdentityPolicy, RESOURCE};
+use crate::auth::access_key::Level;
 use crate::object::Bucket;
 use crate::s3::error::S3Error;
 
@@ -23,9 +24,12 @@ pub(crate) struct Scope {
     /// An empty list stands for all objects.
     #[serde(default)]
     pub(crate) prefixes: Vec<String>,
+    /// With a level, the policy allows the same as an [`Access`](crate::auth::access_key::Access) with that level. Without one, as
+    /// in grants and backup keys, it reads few of a bucket's settings, and sets no ACLs or legal holds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) level: Option<Level>,
 }
 
-/// None of these allows changing a bucket's settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Purpose {
@@ -37,6 +41,9 @@ pub(crate) enum Purpose {
     /// Read the metrics, and use no bucket.
     Metrics,
 }
+
+/// The levels that a scope can have.
+const LEVELS: [Option<Level>; 3] = [None, Some(Level::Objects), Some(Level::Buckets)];
 
 // Stored policies are recognized by their content, so the actions and the order of the statements must not change.
 const METRICS_POLICY: &str =
@@ -69,6 +76,15 @@ const ADD: &[&str] = &[
     "s3:AbortMultipartUpload",
     "s3:ListMultipartUploadParts",
 ];
+
+const READ_SETTINGS: &[&str] = &["s3:GetBucket*", "s3:Get*Configuration"];
+
+const CHANGE_SETTINGS: &[&str] =
+    &["s3:PutBucket*", "s3:Put*Configuration", "s3:DeleteBucketPolicy", "s3:DeleteBucketWebsite"];
+
+const MANAGE_ALL_BUCKETS: &[&str] = &["s3:DeleteBucket", "s3:BypassGovernanceRetention"];
+
+const LOCK: &[&str] = &["s3:PutObjectRetention", "s3:PutObjectLegalHold"];
 
 /// The actions of the three statements that allow something.
 struct Allowed {
@@ -143,14 +159,47 @@ impl<'a> NewStatement<'a> {
 }
 
 impl Scope {
+    /// Adds the actions of the scope's level.
+    fn add_level(&self, level: Level, allowed: &mut Allowed) -> Result<(), S3Error> {
+        let is_for_all_buckets = self.buckets.is_empty();
+        allowed.on_buckets.extend(READ_SETTINGS);
+        if is_for_all_buckets {
+            allowed.on_buckets.push("s3:ListAllMyBuckets");
+        }
+        match self.rights {
+            Purpose::ReadOnly => {}
+            // By changing an object's ACL, it could make that object readable.
+            Purpose::WriteOnly => allowed.on_objects.extend(LOCK),
+            Purpose::ReadWrite => allowed.on_objects.extend(LOCK.iter().chain(&["s3:PutObjectAcl"])),
+            Purpose::Backup | Purpose::Metrics => return Err(malformed("This kind of access key has no level.")),
+        }
+        match level {
+            Level::Objects => {}
+            Level::Buckets if self.rights == Purpose::ReadWrite && self.prefixes.is_empty() => {
+                allowed.on_buckets.extend(CHANGE_SETTINGS);
+                if is_for_all_buckets {
+                    allowed.on_buckets.extend(MANAGE_ALL_BUCKETS);
+                }
+            }
+            Level::Buckets => {
+                return Err(malformed("To change a bucket's settings, an access key must read and write all of it."));
+            }
+            Level::Admin => return Err(malformed("An access key for administration cannot have a scope.")),
+        }
+        Ok(())
+    }
+
     /// The text of the policy that allows exactly this.
     pub(crate) fn policy(&self) -> Result<String, S3Error> {
-        let Self { rights, buckets, prefixes } = self;
-        let Some(allowed) = rights.allowed() else {
-            let is_unlimited = buckets.is_empty() && prefixes.is_empty();
-            let limited = || malformed("An access key for metrics cannot have buckets or prefixes.");
+        let Self { rights, buckets, prefixes, level } = self;
+        let Some(mut allowed) = rights.allowed() else {
+            let is_unlimited = buckets.is_empty() && prefixes.is_empty() && level.is_none();
+            let limited = || malformed("An access key for metrics cannot have buckets, prefixes or a level.");
             return is_unlimited.then(|| METRICS_POLICY.into()).ok_or_else(limited);
         };
+        if let Some(level) = level {
+            self.add_level(*level, &mut allowed)?;
+        }
         for name in buckets {
             name.parse::<Bucket>().map_err(|error| malformed(error.to_string()))?;
         }
@@ -205,16 +254,22 @@ impl Scope {
         let prefixes = texts(&statements[1]["Condition"]["StringLike"]["s3:prefix"], |text| text.strip_suffix('*'));
         let title = statements[2]["Sid"].as_str();
         let rights = Purpose::ALL.into_iter().find(|rights| rights.allowed().map(|allowed| allowed.title) == title)?;
-        let scope = Self { rights, buckets, prefixes };
-        let generated: Value = scope.policy().ok()?.parse().ok()?;
-        (generated == document).then_some(scope)
+        let mut candidates = LEVELS.into_iter().map(|level| Self {
+            rights,
+            buckets: buckets.clone(),
+            prefixes: prefixes.clone(),
+            level,
+        });
+        candidates.find(|scope| {
+            scope.policy().is_ok_and(|text| text.parse::<Value>().is_ok_and(|generated| generated == document))
+        })
     }
 }
 
 impl IdentityPolicy {
     /// The policy of a backup key, in these buckets and below these prefixes. An empty list stands for all.
     pub(crate) fn for_backups(buckets: &[String], prefixes: &[String]) -> Result<String, S3Error> {
-        Scope { rights: Purpose::Backup, buckets: buckets.into(), prefixes: prefixes.into() }.policy()
+        Scope { rights: Purpose::Backup, buckets: buckets.into(), prefixes: prefixes.into(), level: None }.policy()
     }
 }
 
@@ -230,11 +285,22 @@ mod tests {
             rights in proptest::sample::select(Purpose::ALL.to_vec()),
             buckets in proptest::collection::vec("[a-z]{3,6}", 0..3),
             prefixes in proptest::collection::vec("[ -~é]{1,5}", 0..3),
+            level in proptest::sample::select(LEVELS.to_vec()),
         ) {
-            let scope = Scope { rights, buckets, prefixes };
+            let scope = Scope { rights, buckets, prefixes, level };
             if let Ok(text) = scope.policy() {
                 prop_assert_eq!(Scope::of_policy(&text), Some(scope));
                 prop_assert_eq!(Scope::of_policy(&text.replacen("Allow", "Deny", 1)), None);
+            }
+        }
+    }
+
+    #[test]
+    fn the_policies_of_levels_have_no_parts_without_effect() {
+        for level in LEVELS {
+            for buckets in [Vec::new(), alloc::vec!["photos".to_string()]] {
+                let text = Scope { rights: Purpose::ReadWrite, buckets, prefixes: Vec::new(), level }.policy().unwrap();
+                assert_eq!(IdentityPolicy::warnings(&text), Vec::<String>::new());
             }
         }
     }
