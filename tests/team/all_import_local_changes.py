@@ -48,7 +48,7 @@ class Downgrades:
             return {"Owner": owner, "Grants": [{"Grantee": {"Type": "CanonicalUser", "ID": user}, "Permission": "READ"}]}
 
         def add_key(name: str) -> None:
-            self.store.lode("key", "create", "--from", key_file((f"'{name}'", "secret-of-a-key")))
+            self.store.lode("key", "create", "--admin", "--from", key_file((f"'{name}'", "secret-of-a-key")))
 
         add_key("ada")
         self.store.user("zoë", "readonly")

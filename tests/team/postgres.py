@@ -132,7 +132,7 @@ class Cluster(Store):
 
     def go_back(self, to: int = 11) -> str:
         """Runs the scripts for the way back, and returns why they refuse. A refusal leaves the catalog as it is."""
-        steps = range(15, to, -1)
+        steps = range(16, to, -1)
         if self.catalog.startswith("postgres"):
             return psql(self.catalog, "".join((SCRIPTS / f"postgres/schema/{step}_undo.sql").read_text() for step in steps)).stderr
         scripts = "".join((SCRIPTS / f"sqlite/schema_{step}_undo.sql").read_text() for step in steps)

@@ -122,8 +122,8 @@ class BothCatalogs(unittest.TestCase):
             create_key(cluster, "--read-only", "--bucket", "none-of-ours"): ALL,
             create_key(cluster, "--read-only"): ALL,
             create_key(cluster, "--metrics"): ALL,
-            create_key(cluster, "--bucket", "photos"): OWN,
-            create_key(cluster, "--bucket", "photos", "--bucket", "none-of-ours"): OWN,
+            create_key(cluster, "--bucket", "photos", "--bucket-settings"): OWN,
+            create_key(cluster, "--bucket", "photos", "--bucket", "none-of-ours", "--read-only"): OWN,
         }
 
         def check(store):
@@ -134,9 +134,15 @@ class BothCatalogs(unittest.TestCase):
             self.assertEqual({key: buckets_seen(store, key) for key in expected}, expected)
 
         check(cluster)
+        for_objects = create_key(cluster, "--bucket", "photos")
         cluster.stop()
+        self.assertIn("have a level", cluster.go_back(15))
         cluster.catalog = database("metrics_keys")
         cluster.lode("catalog", "move", "--catalog", SQLITE, "--to", cluster.catalog)
+        self.assertIn("have a level", cluster.go_back(15))
+        cluster.start()
+        cluster.lode("key", "delete", for_objects[0])
+        cluster.stop()
         self.assertNotIn("metrics", json.loads(sql(cluster.catalog, "SELECT value FROM lode.records WHERE key = 'old-key'")))
         self.assertEqual(cluster.go_back(13), "")
         cluster.start()

@@ -7,7 +7,7 @@ use super::limits::MIGRATION_LIMIT;
 use super::session::{PLAN_FREELY, Session};
 
 /// The version of the schema that this release uses.
-pub(super) const VERSION: usize = 15;
+pub(super) const VERSION: usize = 16;
 
 /// The same, as the database has it.
 pub(super) const KNOWN: i64 = VERSION as i64;
@@ -30,6 +30,7 @@ const MIGRATIONS: [&str; VERSION] = [
     include_str!("schema/13.sql"),
     include_str!("schema/14.sql"),
     include_str!("schema/15.sql"),
+    include_str!("schema/16.sql"),
 ];
 
 const BACK_UP: &str = include_str!("schema/back_up.sql");

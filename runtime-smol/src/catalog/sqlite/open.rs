@@ -26,7 +26,7 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) const APPLICATION: u32 = u32::from_be_bytes(*b"LODE");
 
 /// Each script migrates the previous schema to the next. The first one creates schema 1.
-const MIGRATIONS: [&str; 15] = [
+const MIGRATIONS: [&str; 16] = [
     include_str!("schema_1.sql"),
     include_str!("schema_2.sql"),
     include_str!("schema_3.sql"),
@@ -42,6 +42,7 @@ const MIGRATIONS: [&str; 15] = [
     include_str!("schema_13.sql"),
     include_str!("schema_14.sql"),
     include_str!("schema_15.sql"),
+    include_str!("schema_16.sql"),
 ];
 
 /// Text columns that releases with schema 5 added when they opened a catalog, each with its table.

@@ -22,6 +22,7 @@ use lode_core::object::{BlobId, Bucket, Metadata, ObjectPath, Version};
 use std::time::Duration;
 
 const UNDO_TO_9: &str = concat!(
+    include_str!("schema_16_undo.sql"),
     include_str!("schema_15_undo.sql"),
     include_str!("schema_14_undo.sql"),
     include_str!("schema_13_undo.sql"),

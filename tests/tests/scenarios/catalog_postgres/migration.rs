@@ -120,6 +120,7 @@ fn schema_1_is_brought_to_the_latest_and_nothing_is_lost() {
 
 const UNDO_6: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/6_undo.sql");
 const UNDO_TO_10: &str = concat!(
+    include_str!("../../../../runtime-smol/src/catalog/postgres/schema/16_undo.sql"),
     include_str!("../../../../runtime-smol/src/catalog/postgres/schema/15_undo.sql"),
     include_str!("../../../../runtime-smol/src/catalog/postgres/schema/14_undo.sql"),
     include_str!("../../../../runtime-smol/src/catalog/postgres/schema/13_undo.sql"),
@@ -127,6 +128,7 @@ const UNDO_TO_10: &str = concat!(
     include_str!("../../../../runtime-smol/src/catalog/postgres/schema/11_undo.sql")
 );
 pub(super) const UNDO_TO_9: &str = concat!(
+    include_str!("../../../../runtime-smol/src/catalog/postgres/schema/16_undo.sql"),
     include_str!("../../../../runtime-smol/src/catalog/postgres/schema/15_undo.sql"),
     include_str!("../../../../runtime-smol/src/catalog/postgres/schema/14_undo.sql"),
     include_str!("../../../../runtime-smol/src/catalog/postgres/schema/13_undo.sql"),
@@ -234,7 +236,7 @@ fn a_migration_does_not_lose_a_deadlock_with_a_running_server() {
         wait::until_true(wait::LIMIT, "the request has its first table", has_its_table);
         drop(connect(&database));
     });
-    assert_eq!(postgres.sql(&database, "SELECT max(version) FROM lode.schema_version"), "15");
+    assert_eq!(postgres.sql(&database, "SELECT max(version) FROM lode.schema_version"), "16");
 }
 
 const RESTORE_BACKUP: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/restore_backup.sql");
@@ -282,6 +284,8 @@ fn a_running_server_of_an_earlier_version_fails_and_learns_why() {
         "DELETE FROM lode.access_keys",
         "SET lode.version = '7'; INSERT INTO lode.changes VALUES ('bucket objects', 5, TRUE)",
         "SET lode.version = '7'; PERFORM lode.millis()",
+        "SET lode.version = '15'; PERFORM lode.millis()",
+        "SET lode.version = '15'; DELETE FROM lode.changes",
         "SET lode.version = '14'; PERFORM lode.millis()",
         "SET lode.version = '14'; DELETE FROM lode.changes",
         "SET lode.version = '13'; PERFORM lode.millis()",

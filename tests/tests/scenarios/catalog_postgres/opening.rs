@@ -26,7 +26,7 @@ fn eight_open_an_empty_database_at_once() {
             Ok(Answer::Bucket(BucketAnswer::Listed(objects)))
         );
     }
-    assert_eq!(Postgres::shared().sql(&database, "SELECT count(*) FROM lode.schema_version"), "15");
+    assert_eq!(Postgres::shared().sql(&database, "SELECT count(*) FROM lode.schema_version"), "16");
 }
 
 #[test]

@@ -118,7 +118,7 @@ fn a_pooler_that_gives_each_client_a_connection_of_its_own_will_do() {
             assert!(matches!(outcome, Ok(Answer::Version(VersionAnswer::Written(_)))), "{outcome:?}");
         }
     }
-    assert_eq!(Postgres::shared().sql(&database, "SELECT count(*) FROM lode.schema_version"), "15");
+    assert_eq!(Postgres::shared().sql(&database, "SELECT count(*) FROM lode.schema_version"), "16");
 }
 
 /// Lode cannot open a second connection to check for sharing. It need not, because no other client can use this

@@ -135,7 +135,7 @@ fn a_running_server_migrates_a_backup_of_an_earlier_version() {
     backup.restore_with_psql();
     wait::until_true(wait::LIMIT, "the backup is migrated and used", || {
         is_ready(cluster.apis[0].address)
-            && postgres.sql(&database, "SELECT max(version) FROM lode.schema_version") == "15"
+            && postgres.sql(&database, "SELECT max(version) FROM lode.schema_version") == "16"
     });
 }
 

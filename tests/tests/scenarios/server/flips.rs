@@ -15,6 +15,7 @@ use super::printed;
 
 const PAGE_BYTES: usize = 4096;
 const UNDO_TO_9: &str = concat!(
+    include_str!("../../../../runtime-smol/src/catalog/sqlite/schema_16_undo.sql"),
     include_str!("../../../../runtime-smol/src/catalog/sqlite/schema_15_undo.sql"),
     include_str!("../../../../runtime-smol/src/catalog/sqlite/schema_14_undo.sql"),
     include_str!("../../../../runtime-smol/src/catalog/sqlite/schema_13_undo.sql"),

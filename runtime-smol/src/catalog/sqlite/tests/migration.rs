@@ -246,7 +246,7 @@ fn a_catalog_is_migrated_only_after_its_backup() {
     std::fs::remove_dir(&backup).unwrap();
 
     std::thread::scope(|scope| (0..4).for_each(|_| _ = scope.spawn(|| assert!(is_there(&open(&file), "a")))));
-    assert_eq!((schema_of(&file), schema_of(&backup)), (15, 5));
+    assert_eq!((schema_of(&file), schema_of(&backup)), (16, 5));
     assert!(is_there(&open(&backup), "a"));
 }
 
@@ -314,6 +314,7 @@ fn there_is_no_way_back_with_a_user_and_a_deleted_one_stays_in_the_change_log() 
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("catalog");
     let scripts = concat!(
+        include_str!("../schema_16_undo.sql"),
         include_str!("../schema_15_undo.sql"),
         include_str!("../schema_14_undo.sql"),
         include_str!("../schema_13_undo.sql"),
@@ -334,7 +335,7 @@ fn there_is_no_way_back_with_a_user_and_a_deleted_one_stays_in_the_change_log() 
     write("UPDATE records SET key = 'tokens' WHERE kind = 'identity'");
     assert_eq!((undo(), schema_of(&file), changes()), (Ok(()), 10, "all subjects 1".to_owned()));
     drop(open(&file));
-    assert_eq!((schema_of(&file), changes()), (15, "all subjects 1,identity key ada 7".to_owned()));
+    assert_eq!((schema_of(&file), changes()), (16, "all subjects 1,identity key ada 7".to_owned()));
 }
 
 #[test]
@@ -351,7 +352,8 @@ fn a_downgrade_sets_former_limits_and_replaced_versions_aside_until_the_next_upg
         "INSERT INTO changes VALUES ('limit objects 0 0 2 changed', 8, 0), ('{replaced}', 9, 0), ('{rejected}', 9, 0)"
     );
     super::super::open::for_writing(&file).unwrap().execute_batch(&insert).unwrap();
-    rusqlite::Connection::open(&file).unwrap().execute_batch(include_str!("../schema_15_undo.sql")).unwrap();
+    let scripts = concat!(include_str!("../schema_16_undo.sql"), include_str!("../schema_15_undo.sql"));
+    rusqlite::Connection::open(&file).unwrap().execute_batch(scripts).unwrap();
     assert_eq!(changes(), "all subjects 1");
     drop(open(&file));
     assert_eq!(changes(), format!("all subjects 1,limit objects 0 0 2 changed 8,{rejected} 9,{replaced} 9"));
@@ -362,6 +364,7 @@ fn there_is_no_way_back_with_an_origin_or_a_replica() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("catalog");
     let scripts = concat!(
+        include_str!("../schema_16_undo.sql"),
         include_str!("../schema_15_undo.sql"),
         include_str!("../schema_14_undo.sql"),
         include_str!("../schema_13_undo.sql")

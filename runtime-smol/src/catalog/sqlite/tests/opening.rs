@@ -59,9 +59,9 @@ fn a_later_schema_is_left_alone() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("catalog");
     drop(open(&file));
-    open::for_writing(&file).unwrap().pragma_update(None, "user_version", 16).unwrap();
+    open::for_writing(&file).unwrap().pragma_update(None, "user_version", 17).unwrap();
     let error = refusal(&file);
-    assert!(matches!(error, OpenError::Newer { found: 16, known: 15, .. }), "{error:?}");
+    assert!(matches!(error, OpenError::Newer { found: 17, known: 16, .. }), "{error:?}");
     assert!(error.to_string().contains("use the version of Lode that wrote it, or a later one"), "{error}");
 }
 
@@ -71,7 +71,7 @@ fn what_becomes_of_a_later_schema_while_it_is_open_is_not_written_to() {
     let file = folder.path().join("catalog");
     let catalog = open(&file);
     assert_eq!(smol::block_on(catalog.has_newer_schema()), Some(false));
-    open::for_writing(&file).unwrap().pragma_update(None, "user_version", 16).unwrap();
+    open::for_writing(&file).unwrap().pragma_update(None, "user_version", 17).unwrap();
     assert_eq!(smol::block_on(catalog.has_newer_schema()), Some(true));
     let outcome = ask(&catalog, commit("a", 0, 1));
     let Err(CatalogFailure::Unavailable { reason }) = outcome else { panic!("{outcome:?}") };

@@ -147,7 +147,7 @@ fn each_of_500_flipped_bits_is_found_and_none_changes_an_answer() {
         (name.as_str(), random.choice(pages).unwrap() * PAGE_BYTES - from_end, random.usize(..8))
     });
     let in_header = (0..24).chain(28..40).chain(44..92).map(|offset| ("header", offset, offset % 8));
-    let disguises = [("no room", 20, 4), ("schema 6", 63, 3), ("schema 15", 63, 0), ("no page size", 16, 4)];
+    let disguises = [("no room", 20, 4), ("schema 0", 63, 4), ("schema 17", 63, 0), ("no page size", 16, 4)];
     for (name, offset, bit) in in_trees.chain(in_header).chain(disguises) {
         flip(&file, offset, bit);
         let place = format!("{name}: bit {bit} at {offset}");

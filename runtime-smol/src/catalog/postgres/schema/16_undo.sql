@@ -1,0 +1,33 @@
+-- Takes a catalog from version 16 back to version 15. It refuses while an access key has a level that the earlier release cannot
+-- express, and prints the IDs of those access keys.
+-- Stop all API servers first. Then:
+--
+--     psql --single-transaction --set ON_ERROR_STOP=1 --file 16_undo.sql URL
+
+DO $$ DECLARE
+    keys_with_levels TEXT;
+BEGIN
+    IF (SELECT max(version) FROM lode.schema_version) <> 16 THEN
+        RAISE EXCEPTION 'this catalog does not have version 16';
+    END IF;
+    -- Quotes within strings are escaped, so only the member `access` matches.
+    SELECT string_agg(key, ' ') INTO keys_with_levels FROM lode.records
+    WHERE kind = 'access key' AND value ~ '"access":"[^"]*&level=';
+    IF keys_with_levels IS NOT NULL THEN
+        RAISE EXCEPTION 'access keys have a level that the earlier release cannot read: delete them with `lode key delete`'
+            USING DETAIL = keys_with_levels;
+    END IF;
+END $$;
+
+-- The setting `ended-grants` stays. The earlier release ignores it, and restores a deleted bucket without its grants.
+
+CREATE OR REPLACE FUNCTION lode.millis() RETURNS BIGINT LANGUAGE sql VOLATILE AS $$
+    SELECT CASE WHEN current_setting('lode.version', true) IN ('7', '8', '9', '10', '11', '12', '13', '14') THEN lode.now_millis()
+        ELSE (extract(epoch FROM clock_timestamp()) * 1000)::bigint END
+$$;
+DROP TRIGGER refuse_earlier_server ON lode.changes;
+CREATE TRIGGER refuse_earlier_server BEFORE INSERT OR UPDATE OR DELETE ON lode.changes FOR EACH STATEMENT
+    WHEN (current_setting('lode.version', true) IN ('7', '8', '9', '10', '11', '12', '13', '14'))
+    EXECUTE FUNCTION lode.refuse_earlier_server();
+
+DELETE FROM lode.schema_version WHERE version = 16;

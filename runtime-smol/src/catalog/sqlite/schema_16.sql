@@ -1,0 +1,2 @@
+-- In schema 16, the `access` of an access key can have a level, which earlier releases cannot read. A deleted bucket can have the
+-- setting `ended-grants`. schema_16_undo.sql reverts it.
