@@ -75,6 +75,38 @@ class OnSqlite(unittest.TestCase):
         self.store.admin("PUT", "add-canned-policy", policy(("Allow", "s3:*", "*")), name="bucket-read-granted-not")
         self.assertIn("by hand", self.lode("access", "grant", "granted-not", "read", "--user", "ada", status=1))
 
+    def test_a_grant_ends_with_its_bucket_and_an_undo_restores_it(self):
+        store = self.store
+        self.lode("bucket", "create", "ending", "--undo", "1d")
+        gus, hal, ivy = store.user("gus"), store.user("hal"), store.user("ivy", policy(("Allow", "s3:ListBucket", "ending")))
+        store.user("joy")
+        self.lode("group", "create", "readers", "hal")
+        for words in (["write", "--user", "gus"], ["read", "--group", "readers"], ["write", "--user", "joy"]):
+            self.lode("access", "grant", "ending", *words)
+        self.s3.put_object(Bucket="ending", Key="a")
+        before = store.admin("GET", "undo-windows")["now"]
+        until("the clock has moved", lambda: store.admin("GET", "undo-windows")["now"] > before)
+        self.assertEqual(code_of(self.s3.delete_bucket, Bucket="ending"), "BucketNotEmpty")
+        self.await_abilities(hal, "ending", {"list", "read"})
+        key = new_key(store, "--bucket", "ending", "--read-only")
+
+        self.s3.delete_object(Bucket="ending", Key="a")
+        self.s3.delete_bucket(Bucket="ending")
+        self.lode("user", "delete", "joy")
+        later_joy = store.user("joy")
+        self.assertIn("the user gus (write)", self.lode("undo", "s3://ending", "--to", before, "--yes"))
+        self.assertEqual(keys_in(self.s3, "ending"), ["a"])
+        for holder, expected in [(hal, {"list", "read"}), (later_joy, set()), (gus, {"list", "read", "write"})]:
+            self.await_abilities(holder, "ending", expected)
+
+        self.s3.delete_object(Bucket="ending", Key="a")
+        self.s3.delete_bucket(Bucket="ending")
+        self.s3.create_bucket(Bucket="ending")
+        self.s3.put_object(Bucket="ending", Key="a")
+        for holder, expected in [(gus, set()), (hal, set()), (ivy, {"list"}), (key, {"list", "read"})]:
+            self.await_abilities(holder, "ending", expected)
+        self.assertNotIn("bucket-write-ending", self.lode("policy", "list"))
+
     def test_all_options_of_an_access_key_can_be_combined(self):
         store = self.store
         for bucket in ("scoped", "scoped-not"):

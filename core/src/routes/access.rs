@@ -4,8 +4,8 @@
 //! cluster. The keys are those of S3 clients, and so are their [rights](Access). The [table of routes](super::registry) says
 //! what each request needs.
 //!
-//! Operators need no key of a kind of its own: a key that may read and write everything can already replace and delete
-//! everything through S3, and a server that does not serve S3 need not have a root key.
+//! Operators use the root key, or an access key with the [level](Access::level) `admin`: a server that does not serve S3 need not
+//! have a root key.
 
 pub(crate) mod rule;
 

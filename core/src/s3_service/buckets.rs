@@ -1,12 +1,14 @@
 //! Creates, deletes and lists buckets.
 
 mod configuration;
+pub(super) mod grants;
 
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
+use self::grants::Ending;
 use super::auth::Client;
 use super::{Context, Exchange, Reply, Request, Service, answer, is_reserved};
 use crate::base::time::WallTime;
@@ -181,11 +183,39 @@ impl Service {
     }
 
     pub(super) async fn delete_bucket(&self, bucket: Bucket) -> Result<Reply, S3Error> {
+        match Box::pin(self.grants_to_end(&bucket)).await? {
+            Some(ending) => Box::pin(self.delete_with_grants(&bucket, ending)).await?,
+            None => self.delete_from_catalog(&bucket).await?,
+        }
+        let began_in = self.catalog_generation();
+        let removed = Box::pin(self.in_steps().remove_grant_policies(&bucket)).await;
+        if !matches!(removed, Ok(false)) {
+            self.after_steps(began_in, removed.map(drop)).await?;
+        }
+        Ok(answer::empty(204))
+    }
+
+    async fn delete_with_grants(&self, bucket: &Bucket, ending: Ending) -> Result<(), S3Error> {
+        let began_in = self.catalog_generation();
+        let steps = self.in_steps();
+        let outcome = async {
+            let ended = steps.end_grants(bucket, ending).await?;
+            let deleted = steps.delete_from_catalog(bucket).await;
+            // A client has stored an object since the bucket was found empty.
+            if deleted.as_ref().is_err_and(|error| error.code() == ErrorCode::BucketNotEmpty) {
+                steps.restore_grants(bucket, &ended).await?;
+            }
+            deleted
+        };
+        self.after_steps(began_in, outcome.await).await
+    }
+
+    async fn delete_from_catalog(&self, bucket: &Bucket) -> Result<(), S3Error> {
         let deleted = self.query(query::delete_bucket(bucket.clone())).await;
-        self.forget_settings(&bucket);
+        self.forget_settings(bucket);
         match deleted? {
-            Deleted::Done => Ok(answer::empty(204)),
-            Deleted::NoSuchBucket => Err(no_such_bucket(&bucket)),
+            Deleted::Done => Ok(()),
+            Deleted::NoSuchBucket => Err(no_such_bucket(bucket)),
             Deleted::NotEmpty => Err(ErrorCode::BucketNotEmpty.into()),
         }
     }

@@ -111,7 +111,7 @@ pub static ROUTES: &[Route] = &[
             ("public", "`read` or `none`."),
         ]),
     route("GET", "/keys", Right::Operator, "keys", Keys, Catalog)
-        .told("List the access keys", &[(200, "`{keys: [{id, name, enabled, rights, buckets, prefixes, metrics, created}]}`")]),
+        .told("List the access keys", &[(200, "`{keys: [{id, name, enabled, rights, level, buckets, prefixes, metrics, created}]}`")]),
     route("PUT", "/keys/{id}", Right::Operator, "keys", Keys, Catalog)
         .told(
             "Add an access key with the secret in the header `X-Lode-Secret`; or disable or enable one",
@@ -121,6 +121,7 @@ pub static ROUTES: &[Route] = &[
             ("rights", "`read-write`, `read-only`, `write-only` or `metrics`. Required for a new access key."),
             ("bucket", "Limits a new access key to this bucket; can be repeated."),
             ("prefix", "Limits a new access key to object keys that begin with this; can be repeated."),
+            ("level", "What a new access key may change: `objects` (the default), `buckets` or `admin`."),
             ("name", "What a new access key is for."),
             ("enabled", "`true` or `false`, without other parameters."),
         ]),

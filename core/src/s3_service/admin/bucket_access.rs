@@ -1,6 +1,6 @@
 //! The admin calls that grant a user or group a bucket in one step, and that list who has access to a bucket.
 //!
-//! A *grant* is an ordinary named policy, `bucket-read-NAME` or `bucket-write-NAME`, that is attached to the user or group. So
+//! A [grant](crate::s3_service::buckets::grants) is an ordinary named policy that is attached to the user or group. So
 //! `mc admin`, exports and recoveries need not know about grants. The list covers the permissions of users, groups and access keys.
 //! It does not cover what the bucket's own policy or an ACL allows.
 
@@ -21,15 +21,9 @@ use crate::base::json::to_value;
 use crate::catalog::history::Window;
 use crate::catalog::query;
 use crate::object::Bucket;
-use crate::s3::access::{Attached, BUILT_IN, Extent, Grants, IdentityPolicy, Purpose, Scope, denied};
-use crate::s3_service::answer;
-
-#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
-enum Grant {
-    Read,
-    Write,
-}
+use crate::s3::access::{Attached, BUILT_IN, Extent, Grants, IdentityPolicy, denied};
+use crate::s3_service::buckets::grants::Grant;
+use crate::s3_service::buckets::no_such_bucket;
 
 /// What somebody may do in a bucket, from all of their policies.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
@@ -78,25 +72,6 @@ struct GrantResponse {
 #[derive(Serialize)]
 struct WindowResponse {
     has_window: bool,
-}
-
-impl Grant {
-    const ALL: [Self; 2] = [Self::Write, Self::Read];
-
-    fn policy_name(self, bucket: &Bucket) -> String {
-        match self {
-            Self::Read => format!("bucket-read-{bucket}"),
-            Self::Write => format!("bucket-write-{bucket}"),
-        }
-    }
-
-    fn scope(self, bucket: &Bucket) -> Scope {
-        let rights = match self {
-            Self::Read => Purpose::ReadOnly,
-            Self::Write => Purpose::ReadWrite,
-        };
-        Scope { rights, buckets: [bucket.to_string()].into(), prefixes: Vec::new(), level: None }
-    }
 }
 
 impl Level {
@@ -277,7 +252,7 @@ impl Admin<'_> {
         // This fails for a missing user or group, before a policy is stored for them.
         let attached = self.change_policies(&holder, |_| {}).await?;
         let names = Grant::ALL.map(|grant| grant.policy_name(&bucket));
-        // A grant can be taken away even after its bucket was deleted.
+        // A policy with a grant's name can be attached without its bucket, and must be revocable then.
         let has_grant = attached.iter().any(|policy| names.iter().any(|name| name == policy.as_str()));
         if granted.is_some() || !has_grant {
             self.service.require_bucket(&bucket).await?;
@@ -291,6 +266,13 @@ impl Admin<'_> {
             policies.extend(added.clone());
         };
         self.change_policies(&holder, replace).await?;
+        // A deletion of the bucket that has run meanwhile may have missed this grant.
+        if let Some(label) = &added
+            && self.service.query(query::bucket_records(Some(bucket.clone()))).await?.is_empty()
+        {
+            self.change_policies(&holder, |policies| _ = policies.remove(label)).await?;
+            return Err(no_such_bucket(&bucket).into());
+        }
 
         let directory = self.directory(&bucket).await?;
         let entry = match &holder {
@@ -322,11 +304,10 @@ impl Admin<'_> {
 
     /// Stores the policy of a grant unless it exists, and returns its name.
     async fn store_grant_policy(&self, grant: Grant, bucket: &Bucket) -> Result<Label, Failure> {
-        let name: Label = grant.policy_name(bucket).parse().map_err(|_| answer::unexpected())?;
-        let scope = grant.scope(bucket);
-        let text = scope.policy()?;
-        let keep_or_add = |old: Option<&Identity>| match old.and_then(Identity::as_policy) {
-            Some(policy) if Scope::of_policy(&policy.text).as_ref() == Some(&scope) => Ok(old.cloned()),
+        let name = grant.label(bucket)?;
+        let text = grant.scope(bucket).policy()?;
+        let keep_or_add = |old: Option<&Identity>| match old {
+            Some(policy) if grant.is_policy(bucket, policy) => Ok(old.cloned()),
             Some(_) => Err(Failure::invalid(format!(
                 "The policy {name} was written or changed by hand, so it may allow something else. Attach it with \
                  `lode policy attach`, or delete it and grant the access again."

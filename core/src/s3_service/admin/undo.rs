@@ -26,6 +26,7 @@ use crate::s3::call::BucketSetting;
 use crate::s3::lifecycle::Lifecycle;
 use crate::s3::revival::{LEFT_OUT, changed_settings, is_left_out, rest_of};
 use crate::s3::view::view_name;
+use crate::s3_service::buckets::grants::{BucketGrants, ENDED_GRANTS};
 use crate::s3_service::cause::cause_of;
 
 /// How many object keys one transaction looks at. Writes to the bucket have to wait for that transaction.
@@ -183,7 +184,7 @@ impl Admin<'_> {
         }))
     }
 
-    /// Prepares the first page of an undo, and recreates the bucket if it was deleted.
+    /// Prepares the first page of an undo, and recreates the bucket with its grants if it was deleted.
     async fn begin_undo(
         &self,
         BucketHistory { id, window, settings, clock, now }: &BucketHistory,
@@ -192,13 +193,17 @@ impl Admin<'_> {
         // `clock` is the catalog's time. `now` is the later of that and the time of the bucket's latest event.
         let until_later = Duration::from_millis(now.as_millis() - clock.as_millis() + 1);
         self.service.host.sleep(until_later.min(TIME_PER_REQUEST)).await;
-        if window.deleted.is_none() {
-            return Ok(());
+        if window.deleted.is_some() {
+            self.service.log_before_revival(&id.bucket).await?;
+            let revived = self.ask_history(history::revive(id.clone(), changed_settings(settings))).await;
+            self.service.forget_settings(&id.bucket);
+            revived?;
         }
-        self.service.log_before_revival(&id.bucket).await?;
-        let revived = self.ask_history(history::revive(id.clone(), changed_settings(settings))).await;
-        self.service.forget_settings(&id.bucket);
-        revived
+        // A bucket that exists still has these if an earlier undo was interrupted here.
+        if let Some(grants) = BucketGrants::from_settings(settings) {
+            self.service.in_steps().restore_grants(&id.bucket, &grants).await?;
+        }
+        Ok(())
     }
 
     /// Plans or applies as many pages as one request may handle, and merges their results.
@@ -268,6 +273,10 @@ impl Admin<'_> {
             }
             settings.values.retain(|name, _| !is_left_out(name));
         }
+        let grantees = BucketGrants::from_settings(&settings).unwrap_or_default().describe();
+        if !grantees.is_empty() {
+            notes.push(format!("These get their grants back, if they still exist: {}.", grantees.join(", ")));
+        }
         let mut changed = self.changed_settings(bucket, to).await?;
         changed.retain(|setting| left_out.iter().all(|omitted| omitted.name != setting.name));
         for ChangedSetting { name, time } in &changed {
@@ -308,7 +317,8 @@ impl Admin<'_> {
             let Subject::BucketField { bucket, field } = subject else { return None };
             let name = field.to_string().replace("setting ", "").replace("retention", "old-versions");
             let time = WallTime::from_millis(revision);
-            let is_reported = bucket == *of && time > since && name != SETTING && name != TRACKING;
+            let is_reported =
+                bucket == *of && time > since && ![SETTING, TRACKING, ENDED_GRANTS].contains(&name.as_str());
             is_reported.then(|| ChangedSetting { name, time: exact_time(time) })
         });
         Ok(changed.collect())
