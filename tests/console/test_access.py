@@ -64,7 +64,7 @@ class Access(Browsing):
             self.server.put(bucket, name)
         self.server.add_user("carl", "readwrite")
         self.log_in("#/keys")
-        places = {"Buckets": bucket, "Prefixes": "in/"}
+        places = {"Buckets": bucket, "Folders": "in/"}
         self.create_key("Read only", {"Name": "lasting", **places})
         lasting = self.take_key()
         self.create_key("Read only", {"Name": ODD, "Owner": "carl", "Expires": "2099-01-31T12:00", **places})
@@ -102,7 +102,7 @@ class Access(Browsing):
             self.assertEqual([configuring, self.server.send("GET", "/keys", password(key)).status], expected)
             self.sees(shown, self.row(key[0]))
 
-        self.create_key("read-write", {"Name": "expiring", "Buckets": bucket, "Prefixes": "in/deep/", **expires})
+        self.create_key("read-write", {"Name": "expiring", "Buckets": bucket, "Folders": "in/deep/", **expires})
         key = self.take_key()
         self.button("Log out").click()
         expect(self.page.get_by_label("Secret key")).to_be_visible()
@@ -113,7 +113,7 @@ class Access(Browsing):
     def test_a_backup_key_cannot_destroy_and_warns_of_an_unsuitable_bucket(self) -> None:
         bucket = self.new_bucket()
         self.log_in("#/keys")
-        self.create_key("backup", {"Name": "nightly", "Buckets": bucket, "Prefixes": "laptop/"})
+        self.create_key("backup", {"Name": "nightly", "Buckets": bucket, "Folders": "laptop"})
         self.sees("versioning", self.dialog.locator(".notice.warning"))
         self.check("backup-key-created")
         key = self.take_key()

@@ -261,7 +261,7 @@ class Buckets(Browsing):
         self.server.put(bucket, "it's/mine.txt")
         self.log_in("#/keys")
         self.button("Create an access key").click()
-        self.fill({"Name": "<b>backup</b>", "Buckets": bucket, "Prefixes": "it's/"})
+        self.fill({"Name": "<b>backup</b>", "Buckets": bucket, "Folders": "it's/"})
         self.check("key-create")
         self.button("Create", self.dialog).click()
         key = [self.dialog.get_by_role("group", name=name).text_content() for name in ("Access key", "Secret key")]

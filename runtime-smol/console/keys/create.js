@@ -3,7 +3,7 @@
 import { admin } from "../lib/admin.js";
 import { fill, h, name } from "../lib/dom.js";
 import { policyEditor } from "../lib/editor.js";
-import { ask, field, input, lines, select } from "../lib/forms.js";
+import { ask, field, folderField, input, lines, select } from "../lib/forms.js";
 import { call, isOperator, query } from "../lib/http.js";
 import { bucketNames } from "../lib/s3.js";
 import { notice } from "../lib/widgets.js";
@@ -58,18 +58,18 @@ function optionFields(session, existing) {
   const permissions = select(PERMISSIONS, "read-write");
   const buckets = input("", { placeholder: "All buckets" });
   const prefixes = lines([], { placeholder: "All objects" });
+  const folders = folderField("Folders", prefixes.control, "One per line, such as reports/2026/.");
   const editor = policyEditor("", "Paste a policy. The access key can do only what both this policy and its owner may do.");
   const owner = input("", { placeholder: "Optional" });
   const expires = input("", { type: "datetime-local" });
-  const prefixField = field("Prefixes", prefixes.control, "One per line, such as reports/2026/.");
-  const places = h("div", { class: "columns" }, field("Buckets", buckets, "Separated by commas."), prefixField);
+  const places = h("div", { class: "columns" }, field("Buckets", buckets, "Separated by commas."), folders.shown);
   const remarks = h("div", { class: "stack" });
 
   /** @returns {Options} */
   const read = () => {
     const chosen = /** @type {Permissions} */ (permissions.value);
     const bucketList = takesPlaces(chosen) ? buckets.value.split(/[\s,]+/).filter(Boolean) : [];
-    const prefixList = takesPrefixes(chosen) ? prefixes.read() : [];
+    const prefixList = takesPrefixes(chosen) ? prefixes.read().map(folders.prefixOf) : [];
     return {
       name: title.value,
       permissions: chosen,
@@ -83,7 +83,7 @@ function optionFields(session, existing) {
   const update = () => {
     const options = read();
     places.hidden = !takesPlaces(options.permissions);
-    prefixField.hidden = !takesPrefixes(options.permissions);
+    folders.shown.hidden = !takesPrefixes(options.permissions);
     editor.shown.hidden = options.permissions !== "policy";
     const missing = options.buckets.filter((bucket) => existing && !existing.includes(bucket));
     fill(
