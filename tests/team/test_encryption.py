@@ -184,6 +184,24 @@ class WholeStore(EncryptionCase):
         cluster.admin("PUT", "set-encryption", status="off")
         until("the other server follows", lambda: "ServerSideEncryption" not in cluster.both[1].put_object(Bucket="photos", Key="a"))
 
+    @unittest.skipUnless(IS_ALL, "runs with tests/run --all")
+    def test_no_downgrade_ends_the_encryption(self):
+        for catalog in ("sqlite:catalog.db", database("encryption_downgrade")):
+            cluster = Cluster(catalog)
+            self.addCleanup(cluster.kill)
+            self.restart(cluster, new_key())
+            s3, place = cluster.s3, {"Bucket": "objects", "Key": "copy"}
+            s3.put_object(Bucket="objects", Key="a", Body=SECRET)
+            self.assertIn("lode encryption off", cluster.go_back(15))
+            cluster.admin("PUT", "set-encryption", status="off")
+            self.restart(cluster, cluster.variables["LODE_ENCRYPTION_KEY"])
+            place["UploadId"] = s3.create_multipart_upload(**place)["UploadId"]
+            tag = s3.upload_part_copy(**place, PartNumber=1, CopySource="objects/a")["CopyPartResult"]["ETag"]
+            self.assertIn("unfinished uploads", cluster.go_back(15))
+            s3.complete_multipart_upload(**place, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": tag}]})
+            cluster.stop()
+            self.assertEqual(cluster.go_back(15), "")
+
 
 class MissingKeys(EncryptionCase):
     def await_status(self, store, text):

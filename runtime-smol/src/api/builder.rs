@@ -310,8 +310,9 @@ impl ApiServerBuilder {
         self
     }
 
-    /// Encrypts objects with these keys if clients or buckets ask for that. By default there are none, and such requests are
-    /// refused. All API servers of a cluster need the same keys.
+    /// Encrypts objects with these keys: [all of them](OperatorKeys::with_auto_encryption) in a new store, and otherwise if clients
+    /// or buckets ask for that. By default there are none, and such requests are refused. All API servers of a cluster need the
+    /// same keys.
     #[must_use]
     pub fn encryption_keys(mut self, keys: Arc<OperatorKeys>) -> Self {
         self.encryption = Some(keys);

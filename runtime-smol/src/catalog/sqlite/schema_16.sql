@@ -1,2 +1,3 @@
 -- In schema 16, the `access` of an access key can have a level, which earlier releases cannot read. A deleted bucket can have the
--- setting `ended-grants`. schema_16_undo.sql reverts it.
+-- setting `ended-grants`, the bucket `objects` the setting `auto-encryption`, and a part the property `s3-part-encryption`.
+-- schema_16_undo.sql reverts it.

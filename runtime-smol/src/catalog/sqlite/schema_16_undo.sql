@@ -11,10 +11,18 @@ SELECT id FROM keys_with_levels;
 
 CREATE TEMPORARY TABLE undone_16 (
     schema INTEGER CONSTRAINT "this catalog does not have schema 16" CHECK (schema = 16),
+    parts INTEGER CONSTRAINT "unfinished uploads have parts that were copied from encrypted objects: complete or abort them" CHECK (NOT parts),
+    encryption INTEGER CONSTRAINT "the store encrypts all new objects, which the earlier release would silently stop: run `lode encryption off`" CHECK (NOT encryption),
     levels INTEGER CONSTRAINT "access keys have a level that the earlier release cannot read: delete them with `lode key delete`" CHECK (NOT levels)
 );
 INSERT INTO undone_16 (schema) SELECT user_version FROM pragma_user_version;
 UPDATE undone_16 SET levels = EXISTS (SELECT 1 FROM keys_with_levels);
+-- The earlier release would take such a part for plain text. It reads the object of a completed upload correctly.
+UPDATE undone_16 SET parts = EXISTS (
+    SELECT 1 FROM versions v JOIN buckets b ON b.id = v.bucket JOIN uploads u ON u.id = substr(v.key, 1, 48)
+    WHERE b.name = 'lode.uploads' AND u.ended IS NULL AND instr(v.properties, 's3-part-encryption=')
+);
+UPDATE undone_16 SET encryption = EXISTS (SELECT 1 FROM bucket_settings WHERE name = 'auto-encryption' AND value <> 'off');
 
 -- Writes all pages anew, without checksums, which sqlite3 would not keep up. The next start adds them again.
 VACUUM;

@@ -1,5 +1,5 @@
 -- In version 16, the `access` of an access key can have a level. A deleted bucket can have the setting `ended-grants`.
--- 16_undo.sql reverts it.
+-- The bucket `objects` can have the setting `auto-encryption`, and a part the property `s3-part-encryption`. 16_undo.sql reverts it.
 
 -- Running API servers of earlier versions would take such access keys for damaged records, so they must stop.
 CREATE OR REPLACE FUNCTION lode.millis() RETURNS BIGINT LANGUAGE sql VOLATILE AS $$

@@ -17,6 +17,17 @@ BEGIN
         RAISE EXCEPTION 'access keys have a level that the earlier release cannot read: delete them with `lode key delete`'
             USING DETAIL = keys_with_levels;
     END IF;
+    -- The earlier release would take such a part for plain text. It reads the object of a completed upload correctly.
+    IF EXISTS (
+        SELECT FROM lode.versions v JOIN lode.properties p USING (blob) JOIN lode.keys k ON k.id = v.key_id
+        JOIN lode.uploads u ON u.id = substr(k.key, 1, 48)
+        WHERE u.ended IS NULL AND p.properties ~ '(^| )s3-part-encryption='
+    ) THEN
+        RAISE EXCEPTION 'unfinished uploads have parts that were copied from encrypted objects: complete or abort them';
+    END IF;
+    IF EXISTS (SELECT FROM lode.bucket_settings WHERE name = 'auto-encryption' AND value <> 'off') THEN
+        RAISE EXCEPTION 'the store encrypts all new objects, which the earlier release would silently stop: run `lode encryption off`';
+    END IF;
 END $$;
 
 -- The setting `ended-grants` stays. The earlier release ignores it, and restores a deleted bucket without its grants.
