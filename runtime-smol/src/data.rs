@@ -296,7 +296,8 @@ impl DataServer {
     /// leaves the bus.
     pub async fn run(self, shutdown: Shutdown) {
         let Self { engine, folder, check, listener, address, tls, limits, executor, workers, bus_work } = self;
-        let service = Service { engine: Arc::clone(&engine), workers: None, in_progress: Arc::default() };
+        let service =
+            Service { engine: Arc::clone(&engine), workers: None, in_progress: Arc::default(), tls: tls.clone() };
         let serving = serve_tls(listener, Arc::new(service), limits, (executor, workers), shutdown, tls);
         let serving = smol::future::or(serving, check.watch(Some(&engine)));
         tracing::info!(%address, "the data server is listening");

@@ -27,8 +27,11 @@ from harness import (
 
 MONITORING = PACKAGING / "monitoring"
 # This series exists only while the broker is away.
-# These causes need a restart or a certificate, so their rules get made-up series.
-OF_SECRETS = {"encryption_key_missing": "LodeEncryptionKeyMissing", "certificate_expires": "LodeCertificateExpires"}
+# These problems need a restart or a certificate, so their rules get made-up series.
+OF_SECRETS = {
+    'lode_verdict{job="lode",cause="encryption_key_missing",level="critical"}': "LodeEncryptionKeyMissing",
+    'lode_tls_certificate_expiring{job="lode"}': "LodeCertificateExpires",
+}
 OF_BROKER = 'lode_verdict{cause="bus"}'
 
 
@@ -142,7 +145,7 @@ class Monitoring(unittest.TestCase):
         cases = [
             {
                 "interval": "1m",
-                "input_series": [{"series": f'lode_verdict{{job="lode",instance="a",cause="{cause}",level="critical"}}', "values": "1x20"}],
+                "input_series": [{"series": series, "values": "1x20"}],
                 "promql_expr_test": [
                     {
                         "expr": 'count by (alertname) (ALERTS{alertstate="firing"})',
@@ -151,7 +154,7 @@ class Monitoring(unittest.TestCase):
                     }
                 ],
             }
-            for cause, alert in OF_SECRETS.items()
+            for series, alert in OF_SECRETS.items()
         ]
         (file := folder() / "test.yml").write_text(json.dumps({"rule_files": [str(MONITORING / "alerts.yml")], "tests": cases}))
         run("promtool", "test", "rules", file)

@@ -52,6 +52,7 @@ class Certificates(unittest.TestCase):
         def reported():
             metrics = signed("GET", f"{store.console}/metrics").data.decode()
             levels = re.findall(r'lode_verdict{cause="certificate_expires",level="(\w+)"}', metrics)
+            self.assertIn(f"lode_tls_certificate_expiring {len(levels)}", metrics)
             return levels, int(re.search(r"^lode_tls_certificate_expiry_timestamp_seconds (\d+)", metrics, re.MULTILINE)[1])
 
         self.assertEqual(reported(), (["warning"], expires))

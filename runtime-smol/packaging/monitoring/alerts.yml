@@ -85,12 +85,12 @@ groups:
           description: Do not discard any encryption key. `lode status` shows what to do.
 
       - alert: LodeCertificateExpires
-        expr: max by (job, instance) (lode_verdict{cause="certificate_expires"}) == 1
+        expr: lode_tls_certificate_expiring == 1
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "A TLS certificate of {{ $labels.instance }} expires soon, or has expired"
-          description: Renew it. `lode status` shows its file, and the time that is left.
+          description: Renew it. That server's log names the file.
 
       - alert: LodeCopiesMissing
         expr: max by (job) (lode_blobs_short) > 0

@@ -56,6 +56,7 @@ pub(super) fn collect(
         .of_replicas(observed.replicas)
         .of_disks(engine.driver.look(disks))
         .of_requests(engine.served.requests())
+        .of_certificates(&observed.certificates)
         .of_readiness(is_ready)
         .of_lock(engine.driver.busy())
         .gauge("lode_bus_up", "Whether the message bus is connected.", u64::from(bus_up))
@@ -120,10 +121,6 @@ pub(super) fn collect(
             .counter("lode_catalog_reads", "Requests to the catalog that look up versions.", reads)
             .gauge("lode_catalog_up", "Whether the catalog answers.", catalog.trouble.is_none().into())
             .gauge("lode_catalog_stale", "Whether the catalog is older than the data.", is_stale.into());
-    }
-    if let Some(expires) = observed.certificates.iter().map(|certificate| certificate.expires).min() {
-        let help = "When the first of this server's TLS certificates expires, in seconds since 1970.";
-        figures = figures.gauge("lode_tls_certificate_expiry_timestamp_seconds", help, expires.as_millis() / 1000);
     }
     if let Some(mirror) = &observed.mirror {
         figures = with_mirror(figures, mirror);

@@ -33,12 +33,15 @@ use crate::node::questions::{DAMAGED_LABELS_TARGET, REQUIRE_LABELS};
 use crate::node::reply::{Misunderstood, Reply};
 use crate::node::request;
 use crate::node::request::{Asked, ObjectMethod};
+use crate::tls::ServerTls;
 
 /// How many requests may wait for a disk that hangs. Each keeps one of the connections that all disks of a machine share.
 const MOST_WHILE_STUCK: usize = 256;
 
 /// Serves the HTTP requests to one data server.
 pub(super) struct Service {
+    /// The metrics say when its certificates expire.
+    pub(super) tls: Option<ServerTls>,
     pub(super) engine: Arc<Engine<Node>>,
     /// The threads that this disk may block, if it shares its listener with others.
     pub(super) workers: Option<Arc<Workers>>,
@@ -119,7 +122,10 @@ impl Service {
                 let reason = self.engine.driver.look(|machine, _| machine.unready_reason());
                 request::readyz(reason.as_deref())
             }
-            Resource::Metrics => request::metrics(exchange, figures::collect(&self.engine)),
+            Resource::Metrics => {
+                let certificates = self.tls.as_ref().map(ServerTls::served).unwrap_or_default();
+                request::metrics(exchange, figures::collect(&self.engine).of_certificates(&certificates))
+            }
             Resource::Healthz
             | Resource::Object(_)
             | Resource::Locate { .. }

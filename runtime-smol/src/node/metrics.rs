@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use lode_core::api_server::verdict::{Cause, Finding, Severity};
 use lode_core::base::address::ServerAddress;
+use lode_core::base::certificate::ServedCertificate;
 use lode_core::catalog::outbox::{ReplicaReport, TargetReport};
 use lode_core::cluster::wire::FolderName;
 use lode_core::object::{Bucket, BucketSize};
@@ -19,6 +20,7 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 
+use crate::base::clock::time_of_day;
 use crate::node::served::Requests;
 
 /// The most buckets with metrics of their own.
@@ -151,6 +153,22 @@ impl Figures {
     /// Adds what `/readyz` says.
     pub(crate) fn of_readiness(self, is_ready: bool) -> Self {
         self.gauge("lode_ready", "Whether a PUT would succeed, as reported by /readyz.", is_ready.into())
+    }
+
+    /// Adds when the server's TLS certificates expire, if it has any.
+    pub(crate) fn of_certificates(self, certificates: &[ServedCertificate]) -> Self {
+        let Some(expires) = certificates.iter().map(|certificate| certificate.expires).min() else { return self };
+        let is_soon = certificates.iter().any(|certificate| certificate.expires_soon(time_of_day()));
+        self.gauge(
+            "lode_tls_certificate_expiry_timestamp_seconds",
+            "When the first of this server's TLS certificates expires, in seconds since 1970.",
+            expires.as_millis() / 1000,
+        )
+        .gauge(
+            "lode_tls_certificate_expiring",
+            "Whether a TLS certificate expires soon, or has expired.",
+            is_soon.into(),
+        )
     }
 
     /// Adds the metrics of the HTTP requests.

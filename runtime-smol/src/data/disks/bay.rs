@@ -152,8 +152,12 @@ impl DiskBay {
         let own = Workers::start_part(self.settings.workers.as_deref(), count).inspect_err(|error| {
             tracing::warn!(%error, folder = %disk.folder, "a disk gets no threads of its own, so it can stall others");
         });
-        let service =
-            Arc::new(Service { engine: Arc::clone(&disk.engine), workers: own.ok(), in_progress: Arc::default() });
+        let service = Arc::new(Service {
+            engine: Arc::clone(&disk.engine),
+            workers: own.ok(),
+            in_progress: Arc::default(),
+            tls: self.settings.tls.clone(),
+        });
         self.local.insert(disk.id, self.endpoint.clone(), &service);
         self.front.disks().insert(disk.id, service);
         // This comes after the insertion, so that an owner that is assigned at the same time does not miss the disk.
