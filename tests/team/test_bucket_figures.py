@@ -64,6 +64,14 @@ class OnSqlite(unittest.TestCase):
         until("the metrics agree", lambda: lines <= set(metrics(store).splitlines()))
         self.assertNotIn('bucket="lode.', metrics(store))
 
+        # Old versions stay after their limit is lowered, until their object is written again.
+        store.lode("bucket", "create", "limited")
+        store.lode("bucket", "set", "limited", "--old-versions", "5", "--yes")
+        for _ in range(3):
+            store.s3.put_object(Bucket="limited", Key="a")
+        store.lode("bucket", "set", "limited", "--old-versions", "0", "--yes")
+        self.assertRegex(store.lode("bucket", "list"), r"limited +1 +2 +0 +0 B")
+
 
 class OnPostgres(OnSqlite):
     @staticmethod

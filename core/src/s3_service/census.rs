@@ -1,8 +1,11 @@
-//! Counts the current objects of buckets that keep old versions. All figures of buckets that Lode shows come from here.
+//! Counts the current objects of buckets. All figures of buckets that Lode shows come from here.
 //!
 //! The catalog counts only versions. To tell objects from those, a bucket must be listed, and that is called its *census*. Each caller
 //! spends a limited time on it, and gets the last complete result. A large bucket takes several calls, and is counted again only
 //! after ten times as long as its census has cost. A caller that asks often can accept a result of some age.
+//!
+//! A bucket that keeps no old versions needs a census too, because those from an earlier setting stay until their key is written
+//! again. Once a census has found none, each version is an object, and a large bucket is seldom listed again.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -13,8 +16,8 @@ use super::{Service, is_reserved};
 use crate::base::time::Instant;
 use crate::catalog::history::BucketId;
 use crate::catalog::listing::MAX_PAGE;
-use crate::catalog::query;
 use crate::catalog::version_listing::{VersionMarker, VersionQuery};
+use crate::catalog::{BucketRecord, query};
 use crate::object::{Bucket, BucketSize, Retention};
 use crate::s3::error::S3Error;
 
@@ -23,6 +26,9 @@ const BUDGET: Duration = Duration::from_millis(500);
 
 /// A census is repeated after this many times its cost.
 const REST_FACTOR: u32 = 10;
+
+/// How long a large bucket is trusted to have no old versions. Its setting may have been raised and lowered again meanwhile.
+const WITHOUT_OLD_VERSIONS_FOR: Duration = Duration::from_secs(6 * 60 * 60);
 
 /// What a bucket holds.
 #[derive(Debug, Clone, Copy, Default)]
@@ -52,6 +58,8 @@ pub(super) struct Census {
     complete: Option<Complete>,
     /// Whether a caller has found that result too old, and the next one is not complete.
     is_due: bool,
+    /// Whether the bucket's setting keeps old versions.
+    keeps_old_versions: bool,
     running: Running,
     /// The bucket whose turn is oldest goes first, so that all get their share of the callers' time.
     next_turn: Instant,
@@ -80,26 +88,32 @@ struct Found {
 }
 
 impl Census {
+    /// Whether each version is known to be a current object.
+    fn has_only_objects(&self) -> bool {
+        !self.keeps_old_versions && self.complete.is_some_and(|complete| complete.found.old_versions == 0)
+    }
+
     /// Whether the last result is too old for a caller.
     fn is_outdated(&self, size: &BucketSize, now: Instant, max_age: Duration) -> bool {
         let Some(Complete { found, at, is_small }) = self.complete else { return true };
         let has_changed = found.objects + found.old_versions != size.objects;
+        let max_age = if self.has_only_objects() { max_age.max(WITHOUT_OLD_VERSIONS_FOR) } else { max_age };
         self.next_turn <= now && (now - at >= max_age || (is_small && has_changed))
     }
 
     fn usage(&self, size: &BucketSize) -> BucketUsage {
         let found = self.complete.map_or(self.running.found, |complete| complete.found);
-        let objects =
-            if self.complete.is_some() { found.objects } else { size.objects.saturating_sub(found.old_versions) };
+        let is_counted = self.complete.is_some() && !self.has_only_objects();
+        let objects = if is_counted { found.objects } else { size.objects.saturating_sub(found.old_versions) };
         BucketUsage {
             objects: objects.min(size.objects),
             versions: size.objects,
-            delete_markers: found.delete_markers,
+            delete_markers: if self.keeps_old_versions { found.delete_markers } else { 0 },
             uploads: size.uploads,
             bytes: size.bytes,
             upload_bytes: size.upload_bytes,
             quota_bytes: size.quota_bytes,
-            is_estimate: self.is_due,
+            is_estimate: self.is_due && !self.has_only_objects(),
         }
     }
 }
@@ -135,10 +149,17 @@ impl Service {
         max_age: Duration,
     ) -> Result<BTreeMap<Bucket, BucketUsage>, S3Error> {
         let mut records = self.query(query::bucket_records(None)).await?;
-        records.retain(|record| record.retention != Retention::Old(0) && sizes.contains_key(&record.bucket));
+        let needs_census = |record: &BucketRecord| {
+            sizes.get(&record.bucket).is_some_and(|size| size.objects > 0 || record.retention != Retention::Old(0))
+        };
+        records.retain(needs_census);
         let mut known = self.host.state(|state| state.censuses.clone());
-        let ids = records.iter().map(BucketId::from_record);
-        let mut censuses: Vec<_> = ids.map(|id| (known.remove(&id).unwrap_or_default(), id)).collect();
+        let mut censuses = Vec::new();
+        for record in &records {
+            let id = BucketId::from_record(record);
+            let keeps_old_versions = record.retention != Retention::Old(0);
+            censuses.push((Census { keeps_old_versions, ..known.remove(&id).unwrap_or_default() }, id));
+        }
         censuses.sort_by_key(|(census, _)| census.next_turn);
 
         let deadline = self.host.now() + BUDGET;
@@ -149,7 +170,7 @@ impl Service {
                 self.continue_census(&id.bucket, census, deadline).await?;
             }
         }
-        // In any other bucket, each version is an object.
+        // The other buckets are empty, or were deleted meanwhile.
         let mut usage: BTreeMap<_, _> =
             sizes.iter().map(|(bucket, size)| (bucket.clone(), Census::default().usage(size))).collect();
         for (census, id) in &censuses {
