@@ -95,6 +95,12 @@ impl ApiServer {
         self
     }
 
+    /// Whether the server [serves an old state](Self::serving_old_state), of which nothing may be sent to other systems.
+    #[must_use]
+    pub fn serves_old_state(&self) -> bool {
+        self.own_disks.as_ref().is_some_and(|disks| disks.serves_old_state)
+    }
+
     /// The disk with the only copy of the store's own catalog. `None` if the catalog is mirrored or shared.
     #[doc(hidden)]
     #[must_use]

@@ -95,7 +95,7 @@ impl ApiServer {
         let usual = usual_copies(self.copies(), &self.membership, &self.upkeep.as_ref()?.state.absent_holders);
         let copies = copies_now(now, &self.config, self.copies(), &self.membership, takes_versions);
         let is_written = self.membership.members().any(|(_, member)| takes_versions(member));
-        (copies < usual && is_written).then_some(Shortfall { copies, usual })
+        (copies < usual && is_written && !self.serves_old_state()).then_some(Shortfall { copies, usual })
     }
 
     /// How many versions this server has written with fewer copies than usual, since its start.

@@ -81,7 +81,8 @@ impl ApiServer {
         let website = website.zip(service.s3.as_ref().map(|s3| s3.service.clone()));
         // The task is cancelled when this is dropped at the end of the function.
         let _sweeper = executor.spawn(sweep(engine.own.client.clone()));
-        let _couriers = engine.own.catalog.is_some().then(|| {
+        let delivers = engine.own.catalog.is_some() && !engine.driver.look(|machine, _| machine.serves_old_state());
+        let _couriers = delivers.then(|| {
             // Only the service of S3 knows the region.
             let (rules, engine) =
                 (service.s3.as_ref().map_or(&auth.service, |s3| &s3.service).clone(), Arc::clone(&engine));

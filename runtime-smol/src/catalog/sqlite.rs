@@ -83,7 +83,7 @@ use self::mirror::MirroredFile;
 use self::place::FileId;
 use self::readers::Readers;
 use self::request::{Way, way_of};
-use self::writer::{Outcome, Writer, WriterThread};
+use self::writer::{Changes, Outcome, Writer, WriterThread};
 use super::{Catalog, CatalogUrl};
 use crate::base::machine::Machine;
 
@@ -102,6 +102,10 @@ pub struct SqliteCatalog {
     has_failed: AtomicBool,
     /// Keeps the mirror running, if the catalog is one.
     mirror: Option<MirroredFile>,
+    /// The directory of the copy that is read in place of a catalog with an older schema. It comes last, so that it is removed
+    /// after the file was closed.
+    #[expect(dead_code, reason = "it is only dropped")]
+    snapshot: Option<tempfile::TempDir>,
 }
 
 impl SqliteCatalog {
@@ -119,10 +123,10 @@ impl SqliteCatalog {
     /// If the folder does not exist, if the file is not a catalog or was written by a later version of Lode, if it is
     /// not writable, if opening meets [damage](Self::damage), or if the file system is unsuitable. An existing file is then left unchanged.
     pub fn open(path: &Path) -> Result<Self, OpenError> {
-        Self::open_file_or_mirror(path).map_err(OpenError::with_shown_path)
+        Self::open_file_or_mirror(path, Changes::Allowed).map_err(OpenError::with_shown_path)
     }
 
-    fn open_file_or_mirror(path: &Path) -> Result<Self, OpenError> {
+    fn open_file_or_mirror(path: &Path, changes: Changes) -> Result<Self, OpenError> {
         let real = place::behind_links(path);
         if let Some(reason) = place::unsafe_links(path, &real) {
             return Err(OpenError::Link { path: path.to_owned(), reason });
@@ -134,13 +138,21 @@ impl SqliteCatalog {
         }?;
 
         let file = FileId::at(&real);
-        let writer = Writer::new(connection, path, &real, file);
+        let writer = Writer::new(connection, path, &real, file).with_changes(changes);
         let readers = Machine::this().processors.clamp(FEWEST_READERS, MOST_READERS);
         let readers = Arc::new(Readers::open(real, readers)?);
         let other = |error: std::io::Error| OpenError::Other { path: path.to_owned(), reason: error.to_string() };
         let writer = writer.spawn().map_err(other)?;
         let mirror = mirror::at(path);
-        Ok(Self { path: path.to_owned(), file, readers, writer, has_failed: AtomicBool::new(false), mirror })
+        Ok(Self {
+            path: path.to_owned(),
+            file,
+            readers,
+            writer,
+            has_failed: AtomicBool::new(false),
+            mirror,
+            snapshot: None,
+        })
     }
 
     /// Whether its pages have checksums. Only such a catalog can be mirrored. Blocks.

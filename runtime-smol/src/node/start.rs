@@ -12,7 +12,7 @@ use lode_core::base::id::Incarnation;
 use lode_core::cluster::config::ConfigError;
 use smol::Async;
 
-pub use self::reserved_port::ReservedPort;
+pub use self::reserved_port::{Notice, ReservedPort};
 use crate::disk::StoreError;
 
 /// Why a server cannot start.

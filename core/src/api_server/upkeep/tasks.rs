@@ -203,7 +203,7 @@ impl Tasks {
     }
 
     fn trust(&self, state: &UpkeepState) -> CatalogTrust {
-        if self.catalog.verdict() != Verdict::Checked || self.staleness.is_stale() {
+        if self.catalog.verdict() != Verdict::Checked || self.staleness.is_stale() || state.accepts_stale_catalog {
             return CatalogTrust::None;
         }
         let allows_removal = self.staleness.allows_collection() && state.damage().is_none();

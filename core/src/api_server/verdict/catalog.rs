@@ -29,7 +29,7 @@ impl Judge<'_> {
     pub(super) fn catalog(&mut self) {
         let server = self.server;
         let locked_for = self.observed.mirror.as_ref().and_then(|mirror| mirror.locked_by_command_for);
-        if server.own_disks.as_ref().is_some_and(|disks| disks.serves_old_state) {
+        if server.serves_old_state() {
             let summary = "The server serves an old state read-only. Objects and access keys may be out of date.";
             let remedy = "When you have rescued your files, restart it with the missing disks. If they are lost, restart it \
                  with `--recover-without-missing-disks`.";

@@ -8,8 +8,9 @@ use std::time::{Duration, Instant};
 use rusqlite::{Connection, OpenFlags};
 
 use super::failure::reason;
-use super::open::TIMEOUT;
+use super::open::{TIMEOUT, has_older_schema};
 use super::vfs::{self, Seals};
+use super::writer::Changes;
 use super::{OpenError, SqliteCatalog, damage, place};
 
 impl SqliteCatalog {
@@ -27,6 +28,25 @@ impl SqliteCatalog {
             Ok(None) => self::copy(path, copy),
         };
         copied.map_err(OpenError::with_shown_path)
+    }
+
+    /// Opens a catalog that refuses every change. One with an older schema is not migrated, but copied to a temporary directory
+    /// in `scratch` whose name begins with `prefix`. Blocks.
+    ///
+    /// # Errors
+    /// As for [`open`](Self::open), and if that copy cannot be made.
+    pub fn open_read_only(path: &Path, scratch: &Path, prefix: &str) -> Result<Self, OpenError> {
+        let is_older = connect(path, Seals::IfSealed).and_then(|connection| has_older_schema(&connection));
+        if is_older != Ok(true) {
+            return Self::open_file_or_mirror(path, Changes::Refused).map_err(OpenError::with_shown_path);
+        }
+        let directory = tempfile::TempDir::with_prefix_in(prefix, scratch)
+            .map_err(|error| OpenError::Other { path: scratch.to_owned(), reason: error.to_string() })?;
+        let snapshot = directory.path().join("catalog.db");
+        Self::backup(path, &snapshot)?;
+        let mut catalog = Self::open_file_or_mirror(&snapshot, Changes::Refused)?;
+        catalog.snapshot = Some(directory);
+        Ok(catalog)
     }
 }
 

@@ -263,6 +263,11 @@ fn schema_of(connection: &Connection) -> Result<u32, DbError> {
     }
 }
 
+/// Whether this release would migrate the catalog when it opens it.
+pub(super) fn has_older_schema(connection: &Connection) -> Result<bool, rusqlite::Error> {
+    Ok(matches!(kind_of(connection)?, Kind::Catalog { schema } if schema < known_schema()))
+}
+
 /// Whether a later release has migrated the catalog.
 pub(super) fn has_newer_schema(connection: &Connection) -> Result<bool, rusqlite::Error> {
     Ok(matches!(kind_of(connection)?, Kind::Catalog { schema } if schema > known_schema()))

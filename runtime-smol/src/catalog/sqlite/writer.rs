@@ -81,6 +81,13 @@ impl Drop for WriterThread {
     }
 }
 
+/// Whether requests may change the catalog.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Changes {
+    Allowed,
+    Refused,
+}
+
 /// Runs writes until the queue is closed.
 pub(super) struct Writer {
     connection: Connection,
@@ -93,6 +100,7 @@ pub(super) struct Writer {
     /// The file that was opened.
     file: Option<FileId>,
     mirror: Option<MirroredFile>,
+    changes: Changes,
 }
 
 /// Why a transaction failed, with the message from SQLite.
@@ -119,7 +127,13 @@ impl Writer {
             path: path.to_owned(),
             file,
             mirror: mirror::at(path),
+            changes: Changes::Allowed,
         }
+    }
+
+    pub(super) const fn with_changes(mut self, changes: Changes) -> Self {
+        self.changes = changes;
+        self
     }
 
     /// Fails if the file no longer has its name. SQLite would go on writing to it, and all of that would be lost when
@@ -245,8 +259,12 @@ impl Writer {
         // Dropping the transaction without a commit rolls it back.
         let answers =
             answer_all(&transaction, orders).map_err(|error| Broken::undone(&error, &self.path, Broken::Undone))?;
-        // A mirror without a majority still answers requests that turn out to change nothing. The API server needs these to read.
-        if let Some(obstacle) = self.mirror.as_ref().and_then(|mirror| mirror.health().obstacle) {
+        let obstacle = match self.changes {
+            Changes::Refused => Some("it may be out of date, and is served read-only".to_owned()),
+            Changes::Allowed => self.mirror.as_ref().and_then(|mirror| mirror.health().obstacle),
+        };
+        // A catalog that takes no writes still answers requests that turn out to change nothing. The API server needs these to read.
+        if let Some(obstacle) = obstacle {
             let has_changed = transaction.total_changes() != changes_before;
             return if has_changed { Err(Broken::Undone(obstacle)) } else { Ok(answers) };
         }

@@ -50,18 +50,21 @@ impl ReservedPort {
     /// Like [`serve_unavailable`](Self::serve_unavailable), for a reason that changes. A browser gets a page that reloads itself.
     #[doc(hidden)]
     pub async fn serve_status(&self, reason: impl Fn() -> String + Send + Sync + 'static, tls: Option<ServerTls>) {
-        self.serve(move || Notice { reason: reason(), cluster: None }, tls).await;
+        self.serve(move |_| Notice { reason: reason(), cluster: None }, tls).await;
     }
 
-    /// Like [`serve_unavailable`](Self::serve_unavailable), in the JSON of the HTTP API. `GET /cluster` gets `cluster`, so that
-    /// `lode status` works.
-    pub async fn serve_api_status(&self, reason: String, cluster: String, tls: Option<ServerTls>) {
-        self.serve(move || Notice { reason: reason.clone(), cluster: Some(cluster.clone()) }, tls).await;
+    /// Like [`serve_unavailable`](Self::serve_unavailable), for the HTTP API. No access key can be checked yet, so only clients
+    /// on this machine get the `local` notice.
+    pub async fn serve_notices(&self, local: Notice, remote: Notice, tls: Option<ServerTls>) {
+        self.serve(move |exchange| if is_local(exchange) { local.clone() } else { remote.clone() }, tls).await;
     }
 
-    async fn serve(&self, notice: impl Fn() -> Notice + Send + Sync + 'static, tls: Option<ServerTls>) {
+    async fn serve(&self, notice: impl Fn(&Exchange) -> Notice + Send + Sync + 'static, tls: Option<ServerTls>) {
         let Ok(listener) = self.listener.get_ref().try_clone().and_then(Async::new) else { return };
-        let handler = move |exchange: Exchange| respond(exchange, notice());
+        let handler = move |exchange: Exchange| {
+            let notice = notice(&exchange);
+            respond(exchange, notice)
+        };
         let (executor, (_trigger, never)) = (Arc::new(Executor::new()), Shutdown::new());
         let threads = (Arc::clone(&executor), None);
         executor.run(serve_tls(listener, Arc::new(handler), Limits::default(), threads, never, tls)).await;
@@ -80,10 +83,19 @@ impl ReservedPort {
 }
 
 /// What clients are told instead of being served.
-struct Notice {
-    reason: String,
-    /// The body for `/cluster`, if this is the port of the HTTP API.
-    cluster: Option<String>,
+#[derive(Debug, Clone)]
+pub struct Notice {
+    /// Why they get 503.
+    pub reason: String,
+    /// The JSON for `GET /cluster`, so that `lode status` works. With it, errors are those of the HTTP API, and not of S3.
+    pub cluster: Option<String>,
+}
+
+/// Whether the client is on this machine, and is no proxy for another one.
+fn is_local(exchange: &Exchange) -> bool {
+    let is_forwarded =
+        ["forwarded", "x-forwarded-for", "x-real-ip"].into_iter().any(|name| exchange.headers().get(name).is_some());
+    exchange.peer().ip().to_canonical().is_loopback() && !is_forwarded
 }
 
 async fn respond(exchange: Exchange, Notice { reason, cluster }: Notice) {

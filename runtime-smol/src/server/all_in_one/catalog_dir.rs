@@ -7,7 +7,7 @@ use std::io::{self, ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use lode_smol::catalog::sqlite::SqliteCatalog;
+use lode_smol::catalog::sqlite::{OpenError, SqliteCatalog};
 
 use super::folder::{Dir, SYSTEM, create_durably, sync_directory};
 
@@ -143,6 +143,12 @@ impl Dir {
     pub(super) fn lacks_catalog(&self) -> bool {
         let is_gone = fs::symlink_metadata(self.catalog()).is_err_and(|error| error.kind() == ErrorKind::NotFound);
         is_gone || self.file(UNFINISHED).exists() || self.has_mirror_note()
+    }
+
+    /// Opens the catalog at `path` without changing it. If that needs a temporary copy, this disk gets it. After a kill, it remains
+    /// like a catalog that was set aside.
+    pub(super) fn open_read_only(&self, path: &Path) -> Result<SqliteCatalog, OpenError> {
+        SqliteCatalog::open_read_only(path, &self.system(), SET_ASIDE)
     }
 
     /// Reads the whole catalog, and describes its damage if it has any. This blocks.

@@ -133,7 +133,13 @@ pub(super) fn peek(store: &Store) -> Option<SqliteCatalog> {
         StartDecision::Damaged | StartDecision::Lost => return None,
     };
     let mirror = survey.open_read_only(copy, Purpose::Command, &store.catalog_path()).ok()?;
-    SqliteCatalog::open(mirror.file().name()).ok()
+    open_copy(store, &mirror)
+}
+
+/// Opens the catalog in a mirror that cannot be written, even if an earlier release has left it.
+fn open_copy(store: &Store, mirror: &Mirror) -> Option<SqliteCatalog> {
+    let disk = store.disks.iter().find(|disk| !disk.is_new)?;
+    disk.dir.open_read_only(mirror.file().name()).ok()
 }
 
 /// Continues with a single file that is made from this copy, or keeps the copy open for reading if too many disks are missing.
@@ -147,7 +153,7 @@ fn use_as_backup(
 ) -> Result<Option<String>, Failure> {
     let mirror = survey.open_read_only(copy, Purpose::Command, &store.catalog_path()).map_err(cannot_open)?;
     // What the copy lacks must come from the objects, so the same disks are needed as for a rebuild.
-    let catalog = SqliteCatalog::open(mirror.file().name()).ok();
+    let catalog = open_copy(store, &mirror);
     let forms = catalog.and_then(|catalog| smol::block_on(redundancy::read_settings(&catalog)).ok());
     let fewest_copies = forms.map_or(options.copies, |forms| forms.fewest_copies(options.copies));
     if store.set.next_step(CatalogFile::Lost, fewest_copies, &store.attendance(options.missing_disks))

@@ -5,15 +5,16 @@
 use lode_smol::catalog::sqlite::SqliteCatalog;
 
 use super::recovery::StartOptions;
+use super::start::Stop;
 use super::store::Store;
+use super::waiting::Absence;
 use super::{mirroring, redundancy};
-use crate::startup::failure::Failure;
 
 /// Call this before anything is written to the empty directories.
 ///
 /// # Errors
 /// If objects may exist only on the missing disks, and the operator has not given these up.
-pub(super) fn check_allowed(store: &Store, options: StartOptions) -> Result<(), Failure> {
+pub(super) fn check_allowed(store: &Store, options: StartOptions) -> Result<(), Stop> {
     let has_new_disks = store.disks.iter().any(|disk| disk.is_new);
     if !has_new_disks && store.set.replaced.is_empty() {
         return Ok(());
@@ -32,11 +33,5 @@ pub(super) fn check_allowed(store: &Store, options: StartOptions) -> Result<(), 
     if store.set.admits_new_disks(copies, &store.attendance(options.missing_disks)) {
         return Ok(());
     }
-    let unfilled = store.disks.iter().filter(|disk| disk.is_unfilled).map(|disk| disk.dir.to_string());
-    Err(Failure::Start(format!(
-        "the disks {} are missing, and {} are empty or not filled yet, so objects may exist only on the missing disks: \
-         mount those, or leave out the empty directories. If the disks are lost, add --recover-without-missing-disks",
-        store.absent_names(),
-        unfilled.collect::<Vec<_>>().join(", ")
-    )))
+    Err(Stop::MissingDisks(Absence::with_empty_directories(store)))
 }

@@ -14,7 +14,7 @@ use lode_smol::node::start::{ReservedPort, StartError};
 use smol::future::or;
 
 use super::settings::Settings;
-use super::waiting::Absence;
+use super::waiting::{Absence, Audience};
 use crate::startup::args::PortAddress;
 use crate::startup::failure::Failure;
 use crate::startup::serve::{resolve, start_failed};
@@ -131,8 +131,11 @@ impl Ports {
                 tell_clients(port).await;
             }
         };
-        let on_console =
-            self.console.serve_api_status(absence.for_operator(), absence.status_json(), settings.console_tls.clone());
+        let on_console = self.console.serve_notices(
+            absence.notice(Audience::Local),
+            absence.notice(Audience::Anybody),
+            settings.console_tls.clone(),
+        );
         join3(tell_clients(&self.s3), on_website, on_console).await;
         std::future::pending().await
     }

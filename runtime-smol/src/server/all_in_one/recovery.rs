@@ -105,7 +105,7 @@ fn open_outdated(store: &Store, options: StartOptions) -> Result<SqliteCatalog, 
     if let Some(disk) = store.catalog_disk() {
         disk.dir.detect_restore();
     }
-    Ok(SqliteCatalog::open(&path).map_err(open_failed)?)
+    Ok(best_disk(store).dir.open_read_only(&path).map_err(open_failed)?)
 }
 
 /// The path at which SQLite finds the catalog, unless its disk is gone.

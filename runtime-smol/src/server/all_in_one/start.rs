@@ -122,7 +122,10 @@ fn start_store(
             let without_setting = Redundancy::Copies(options.copies.among(store.set.disks.len()));
             let form = forms.map(|forms| forms.cluster.unwrap_or(without_setting));
             let catalog = Arc::new(mirroring::arrange(&mut store, catalog, &settings.mirror, options, form)?);
-            watchdog = start_watchdog(args, &store, &disks, &catalog, process);
+            // A catalog that is only read must not be set aside, whatever is wrong with it.
+            if !store.may_be_outdated(options.missing_disks) {
+                watchdog = start_watchdog(args, &store, &disks, &catalog, process);
+            }
             Opened::new(catalog)
         }
     };

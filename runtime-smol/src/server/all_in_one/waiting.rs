@@ -12,6 +12,7 @@ use lode_core::api_server::verdict::Cause;
 use lode_core::base::address::DiskId;
 use lode_core::data_server::disk_set::CatalogLoss;
 use lode_smol::base::shutdown::Shutdown;
+use lode_smol::node::start::Notice;
 use rustix::fs::Access;
 use serde_json::json;
 use smol::channel::{Receiver, Sender};
@@ -36,61 +37,103 @@ const REMINDER_PERIOD: Duration = Duration::from_secs(60);
 pub(super) struct Absence {
     /// The last directory of each.
     disks: BTreeMap<DiskId, String>,
-    /// Why the catalog is lost. `None` if there is one that may be out of date.
-    loss: Option<CatalogLoss>,
+    reason: Reason,
+}
+
+enum Reason {
+    OutdatedCatalog,
+    LostCatalog(CatalogLoss),
+    /// These directories are empty or not filled yet, and too few other disks are left to fill them.
+    EmptyDirectories(Vec<String>),
+}
+
+/// Who reads a message.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Audience {
+    /// The log, or a client on this machine.
+    Local,
+    /// Clients without an access key learn no paths.
+    Anybody,
 }
 
 impl Absence {
-    pub(super) fn with_outdated_catalog(store: &Store) -> Self {
+    fn new(store: &Store, reason: Reason) -> Self {
         let working = store.working();
         let absent = store.set.disks.iter().filter(|(disk, _)| !working.contains(disk));
-        Self { disks: absent.map(|(disk, place)| (*disk, place.folder.clone())).collect(), loss: None }
+        Self { disks: absent.map(|(disk, place)| (*disk, place.folder.clone())).collect(), reason }
+    }
+
+    pub(super) fn with_outdated_catalog(store: &Store) -> Self {
+        Self::new(store, Reason::OutdatedCatalog)
     }
 
     pub(super) fn with_lost_catalog(store: &Store, loss: &CatalogLoss) -> Self {
-        Self { loss: Some(loss.clone()), ..Self::with_outdated_catalog(store) }
+        Self::new(store, Reason::LostCatalog(loss.clone()))
     }
 
-    /// This names no paths, because anybody may read it.
+    pub(super) fn with_empty_directories(store: &Store) -> Self {
+        let unfilled = store.disks.iter().filter(|disk| disk.is_unfilled).map(|disk| disk.dir.to_string());
+        Self::new(store, Reason::EmptyDirectories(unfilled.collect()))
+    }
+
+    /// The message for S3 clients.
     pub(super) fn for_clients(&self) -> String {
-        let disks: Vec<_> = self.disks.keys().map(DiskId::to_string).collect();
-        format!("The server waits for the missing disks {}. `lode status` says what to do.", disks.join(", "))
+        format!(
+            "The server waits for the missing disks {}. `lode status` says what to do.",
+            self.names(Audience::Anybody)
+        )
     }
 
-    pub(super) fn for_operator(&self) -> String {
-        format!("{} {}", self.summary(), self.remedy())
-    }
-
-    /// The part of `GET /cluster` that is known without a catalog.
-    pub(super) fn status_json(&self) -> String {
+    /// What the HTTP API answers, including the part of `GET /cluster` that is known without a catalog.
+    pub(super) fn notice(&self, audience: Audience) -> Notice {
         let finding = json!({
             "cause": Cause::DiskMissing.as_str(),
             "severity": "critical",
             "server": null,
-            "summary": self.summary(),
+            "summary": self.summary(audience),
             "remedy": self.remedy(),
         });
-        let disks = self.disks.iter().map(|(disk, folder)| json!({ "address": disk.to_string(), "folder": folder }));
-        json!({ "verdict": [finding], "awaited_disks": disks.collect::<Vec<_>>() }).to_string()
+        let disks = self.disks.iter().map(|(disk, folder)| {
+            json!({ "address": disk.to_string(), "folder": (audience == Audience::Local).then_some(folder) })
+        });
+        let cluster = json!({ "verdict": [finding], "awaited_disks": disks.collect::<Vec<_>>() });
+        Notice { reason: format!("{} {}", self.summary(audience), self.remedy()), cluster: Some(cluster.to_string()) }
     }
 
-    fn summary(&self) -> String {
-        let disks: Vec<_> = self.disks.iter().map(|(disk, folder)| format!("{disk} ({folder})")).collect();
-        let reason = match &self.loss {
-            Some(loss) => format!("The catalog is lost, because {loss}, and objects may exist only on those disks."),
-            None => "They may hold changes that the other disks lack.".to_owned(),
+    fn names(&self, audience: Audience) -> String {
+        let names = self.disks.iter().map(|(disk, folder)| match audience {
+            Audience::Local => format!("{disk} ({folder})"),
+            Audience::Anybody => disk.to_string(),
+        });
+        names.collect::<Vec<_>>().join(", ")
+    }
+
+    fn summary(&self, audience: Audience) -> String {
+        let reason = match &self.reason {
+            _ if audience == Audience::Anybody => "Its log names their directories.".to_owned(),
+            Reason::OutdatedCatalog => "They may hold changes that the other disks lack.".to_owned(),
+            Reason::LostCatalog(loss) => {
+                format!("The catalog is lost, because {loss}, and objects may exist only on those disks.")
+            }
+            Reason::EmptyDirectories(directories) => format!(
+                "Objects may exist only on those disks, because these are empty or not filled yet: {}.",
+                directories.join(", ")
+            ),
         };
-        format!("The server waits for the missing disks {}, and answers 503. {reason}", disks.join(", "))
+        format!("The server waits for the missing disks {}, and answers 503. {reason}", self.names(audience))
     }
 
     fn remedy(&self) -> String {
-        let rescue = match self.loss {
-            Some(_) => "",
-            None => " To rescue files from the old state, restart it with `--read-only-without-missing-disks`.",
+        let alternative = match self.reason {
+            Reason::OutdatedCatalog => {
+                " To rescue files from the old state, restart it with `--read-only-without-missing-disks`."
+            }
+            Reason::LostCatalog(_) => "",
+            Reason::EmptyDirectories(_) => " To decide later, restart it without the empty directories.",
         };
         format!(
             "Mount them at directories that the server was given, and it continues by itself. If they are lost, restart it \
-             with `--recover-without-missing-disks`.{rescue}"
+             with `--recover-without-missing-disks`.{alternative}"
         )
     }
 }
@@ -111,7 +154,7 @@ impl<'a> Waiting<'a> {
     pub(super) fn wait(&mut self, absence: &Absence, ports: &Ports, shutdown: &Shutdown) {
         let settings = self.settings;
         let arrivals = self.arrivals.get_or_insert_with(|| watch_all(settings));
-        let message = absence.for_operator();
+        let message = absence.notice(Audience::Local).reason;
         tracing::error!("{message}");
         let remind_systemd = async {
             loop {

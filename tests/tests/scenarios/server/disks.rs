@@ -58,6 +58,7 @@ fn a_missing_disk_is_complained_of_until_it_is_replaced() {
     store.options.pop();
     assert_holds(&store, 0..15);
     let _ = store.send("PUT", "/photos/refused", "").expect(503);
+    assert_says(&String::from_utf8_lossy(&store.lode(&["key", "create"]).stderr), &["served read-only"]);
     store.stop();
 
     store.folders.insert(1, second);

@@ -87,8 +87,7 @@ fn more_empty_folders_than_the_setting_survives_are_left_alone() {
     for (folder, away) in &unmounted {
         fs::rename(folder, away).and_then(|()| fs::create_dir(folder)).expect("it can be moved");
     }
-    let (status, log) = store.refusal();
-    assert!(status == Some(1) && log.contains("--recover-without-missing-disks"), "{log}");
+    assert_waits(&mut store);
     for (folder, away) in &unmounted {
         fs::rename(away, folder).expect("the folder is still empty");
     }

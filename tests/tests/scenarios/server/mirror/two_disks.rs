@@ -5,6 +5,7 @@ use std::process::Command;
 
 use lode_tests::base::wait;
 use lode_tests::disks::folder;
+use lode_tests::peers::curl::Curl;
 use lode_tests::server::{LIMIT, OneMachine};
 use serde_json::Value;
 
@@ -45,6 +46,8 @@ fn the_tie_breaker_goes_on_alone_and_the_disk_that_was_away_waits_for_it() {
     let _ = store.send("GET", "/minio/health/live", "").expect(200);
     let folder = store.folders[0].display().to_string();
     assert_says(&printed(&store.lode(&["status"])), &["CRITICAL", &tie_breaker, &folder, READ_ONLY]);
+    let proxied = Curl::run(&["-H", "X-Forwarded-For: 192.0.2.1", &format!("http://{}/cluster", store.console)]).text();
+    assert!(proxied.contains(&tie_breaker) && !proxied.contains(&folder), "{proxied}");
 
     fs::rename(&unplugged, &store.folders[0]).unwrap();
     wait::until_true(LIMIT, "the server goes on", || store.printed().contains("API:"));
