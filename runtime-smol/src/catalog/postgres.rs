@@ -143,6 +143,13 @@ impl PostgresCatalog {
         self.open_as(Opener::Server).await
     }
 
+    /// Whether opening would migrate a catalog that is known to lack this setting of the bucket `objects`. Changes nothing.
+    pub async fn is_older_without_setting(url: &PostgresUrl, name: &str) -> bool {
+        let pool = Pool::new(url);
+        let Ok(mut lease) = pool.lease_for_opening().await else { return false };
+        schema::is_older_without_setting(&mut lease.session, name).await.unwrap_or(false)
+    }
+
     async fn open_as(&self, opener: Opener) -> Result<(), PostgresError> {
         let mut lease = self.pool.lease_for_opening().await.map_err(|error| self.opening_error(error))?;
         if !lease.session.survives_power_cuts() {

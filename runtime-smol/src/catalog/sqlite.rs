@@ -189,6 +189,23 @@ impl SqliteCatalog {
         Some(CatalogId::new(id.cast_unsigned()))
     }
 
+    /// Whether the catalog at `path` is known to lack this setting of the bucket `objects`. It is neither created nor migrated. Blocks.
+    #[must_use]
+    pub fn lacks_setting(path: &Path, name: &str) -> bool {
+        const HAS_SETTINGS: &str = "SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'bucket_settings')";
+        const HAS_SETTING: &str = "SELECT EXISTS (
+            SELECT 1 FROM bucket_settings s JOIN buckets b ON b.id = s.bucket WHERE b.name = 'objects' AND s.name = ?1)";
+        if matches!(path.try_exists(), Ok(false)) {
+            return true;
+        }
+        let Ok(connection) = open::for_reading(path) else { return false };
+        let read = || -> rusqlite::Result<bool> {
+            let has_settings: bool = connection.query_row(HAS_SETTINGS, (), |row| row.get(0))?;
+            Ok(has_settings && connection.query_row(HAS_SETTING, [name], |row| row.get::<_, bool>(0))?)
+        };
+        matches!(read(), Ok(false))
+    }
+
     /// Why nothing can be read or written any more, if the writer has ended.
     fn end(&self) -> Option<String> {
         self.writer.orders.is_closed().then(|| checkpoint::SYNC_FAILED.to_owned())

@@ -111,7 +111,7 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     }
     let needs_stored_requirement = is_closed_by_default && !has_root_key && !args.require_key;
     if needs_stored_requirement {
-        closed::check_catalog_exists(catalog)?;
+        closed::check_before_opening(catalog)?;
     }
     // A PostgreSQL server that cannot be reached yet is no error. `opened.beside` below keeps trying while the server runs.
     let opened = open_catalog::open_or_await(catalog)?;

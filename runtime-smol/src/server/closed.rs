@@ -14,7 +14,8 @@ use std::path::Path;
 use lode_core::catalog::query;
 use lode_core::object::Bucket;
 use lode_core::routes::access::KEY_REQUIRED;
-use lode_smol::catalog::{Catalog, CatalogUrl};
+use lode_smol::catalog::sqlite::SqliteCatalog;
+use lode_smol::catalog::{Catalog, CatalogUrl, PostgresCatalog};
 
 use crate::startup::failure::Failure;
 
@@ -26,12 +27,15 @@ const CREATE_CLUSTER_KEY: &str = "  (umask 077; set -C; lode cluster-key > clust
 
 const OR_OPEN: &str = "To let everybody in on purpose, add --allow-unauthenticated.";
 
-/// Refuses a catalog that does not exist yet, for a server without a root key. Opening it would create it.
-pub(super) fn check_catalog_exists(catalog: &CatalogUrl) -> Result<(), Failure> {
-    match catalog {
-        CatalogUrl::Sqlite(path) if matches!(path.try_exists(), Ok(false)) => Err(needs_root_key()),
-        CatalogUrl::Sqlite(_) | CatalogUrl::Postgres(_) | CatalogUrl::None => Ok(()),
-    }
+/// Makes [the check](check_catalog_requires_key) early, if the catalog can be read without opening it. Opening migrates the catalog,
+/// which stops the servers of an earlier release that still use it.
+pub(super) fn check_before_opening(catalog: &CatalogUrl) -> Result<(), Failure> {
+    let lacks_requirement = match catalog {
+        CatalogUrl::Sqlite(path) => SqliteCatalog::lacks_setting(path, KEY_REQUIRED),
+        CatalogUrl::Postgres(url) => smol::block_on(PostgresCatalog::is_older_without_setting(url, KEY_REQUIRED)),
+        CatalogUrl::None => false,
+    };
+    if lacks_requirement { Err(needs_root_key()) } else { Ok(()) }
 }
 
 /// Refuses a catalog without `lode key require on`, for a server without a root key.

@@ -114,6 +114,19 @@ pub(super) async fn migrate(session: &mut Session, opener: Opener) -> Result<(),
     Ok(())
 }
 
+/// Whether the database has a catalog of an earlier version that lacks this setting of the bucket `objects`.
+pub(super) async fn is_older_without_setting(session: &mut Session, name: &str) -> Result<bool, DbError> {
+    const FIRST_WITH_SETTINGS: i64 = 6;
+    const SELECT: &str = "SELECT FROM lode.bucket_settings WHERE bucket = 'objects' AND name = $1";
+    match Content::read(session).await? {
+        Content::Complete { version: ..FIRST_WITH_SETTINGS } => Ok(true),
+        Content::Complete { version: FIRST_WITH_SETTINGS..KNOWN } => {
+            Ok(session.rows(sqlx::query(SELECT).bind(name)).await?.is_empty())
+        }
+        Content::Complete { .. } | Content::Nothing | Content::Foreign | Content::Unfinished(_) => Ok(false),
+    }
+}
+
 /// The version to migrate from, which is 0 without a catalog.
 async fn version(session: &mut Session, opener: Opener) -> Result<i64, SchemaError> {
     let is_restoring = !session.rows(sqlx::query(IS_RESTORING)).await?.is_empty();
