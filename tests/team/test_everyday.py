@@ -147,6 +147,12 @@ class OnSqlite(unittest.TestCase):
                     found.add("administer")
                 self.assertEqual(found, expected, kind + options)
                 self.assertRegex(self.lode("key", "list"), f"{key[0]} +{shown}")
+            for options, status in [([], 1), (["--bucket-settings"], 0)]:
+                key = new_key(store, *kind, "--bucket", "leveled", *options)
+                for public in ("read", "none"):
+                    self.lode("bucket", "set", "leveled", "--public", public, key=key, status=status)
+                    is_public = self.s3.get_bucket_policy_status(Bucket="leveled")["PolicyStatus"]["IsPublic"]
+                    self.assertEqual(is_public, public == "read" and status == 0)
             s3 = client(store.url, new_key(store, *kind, "--bucket", "leveled", "--prefix", "in/"))
             s3.head_bucket(Bucket="leveled")
             s3.get_bucket_acl(Bucket="leveled")

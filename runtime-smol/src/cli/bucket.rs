@@ -1,6 +1,7 @@
 //! `lode bucket`: creates, deletes, lists and shows buckets, and changes their settings.
 
 mod losses;
+mod public;
 mod show;
 mod versions;
 mod website;
@@ -256,7 +257,12 @@ async fn set(bucket: &Bucket, settings: &Settings<'_>, cluster: &ClusterArgs, ou
             Public::Read => ("read", "can be read by anyone without an access key, unless its policy denies it"),
             Public::None => ("none", "can only be used with an access key"),
         };
-        put_setting(&servers, &format!("/buckets/{bucket}?public={value}")).await?;
+        match put_setting(&servers, &format!("/buckets/{bucket}?public={value}")).await {
+            Err(Failure::Refused { status: 403, .. }) => {
+                public::set_over_s3(&servers, bucket, public == Public::Read).await?;
+            }
+            outcome => outcome?,
+        }
         message += &format!("{bucket} {meaning}; this takes effect within ten seconds\n");
         report.public = Some(public == Public::Read);
     }

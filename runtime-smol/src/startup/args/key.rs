@@ -108,7 +108,8 @@ pub(crate) struct CreateKeyArgs {
 
     /// Also allow changing the settings of its buckets, such as versioning and public access
     ///
-    /// Without --bucket, it may also delete buckets, and bypass retentions in governance mode.
+    /// Without --bucket, it may also delete buckets, and bypass retentions in governance mode. Quotas, undo windows and
+    /// --old-versions need --admin.
     #[arg(long, conflicts_with_all = ["read_only", "write_only", "backup", "metrics", "policy", "prefixes"])]
     pub(crate) bucket_settings: bool,
 
