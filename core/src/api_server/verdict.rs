@@ -20,7 +20,6 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::fmt;
 
-pub use self::policies::MistypedPolicy;
 use super::shared_settings::Disagreements;
 use super::{ApiServer, Unhealthy};
 use crate::base::address::ServerAddress;
@@ -32,6 +31,7 @@ use crate::catalog::outbox::{ReplicaReport, TargetReport};
 use crate::catalog::postgres::standbys::Replication;
 use crate::http::refusal::Refusal;
 use crate::s3::encryption::KeyCheck;
+use crate::s3::access::PolicyTypo;
 use crate::s3::health::HealthCheck;
 
 /// How many disks a verdict names for one cause.
@@ -77,6 +77,14 @@ pub struct Observed {
     /// Whether a later release has migrated the catalog since this server opened it.
     #[doc(hidden)]
     pub is_outdated: bool,
+}
+
+/// A stored policy with a typo.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MistypedPolicy {
+    /// The start of a sentence, such as `The policy of the bucket photos`.
+    pub policy: String,
+    pub typo: PolicyTypo,
 }
 
 /// How bad a finding is.

@@ -1,18 +1,8 @@
 //! The findings about stored policies.
 
 use alloc::format;
-use alloc::string::String;
 
-use super::{Cause, Judge, Severity};
-use crate::s3::access::PolicyTypo;
-
-/// A stored policy with a typo.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MistypedPolicy {
-    /// The start of a sentence, such as `The policy of the bucket photos`.
-    pub policy: String,
-    pub typo: PolicyTypo,
-}
+use super::{Cause, Judge, MistypedPolicy, Severity};
 
 impl Judge<'_> {
     pub(super) fn policies(&mut self) {
