@@ -50,6 +50,11 @@ class Buckets(Browsing):
         self.sees("No buckets yet")
         self.assertEqual(s3.list_buckets()["Buckets"], [])
 
+    def test_settings_of_a_store_that_encrypts_everything(self):
+        self.server = self.own(Server("server", "data", "--buckets", "photos", variables={"LODE_ENCRYPTION_KEY": "7" * 64})).ready()
+        self.log_in(page_of("photos", "settings"))
+        self.sees("This store encrypts all new objects")
+
     def test_settings(self):
         bucket = self.new_bucket()
         self.server.put(bucket, "a", bytes(MIB))

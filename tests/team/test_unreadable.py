@@ -69,7 +69,7 @@ class Unreadable(unittest.TestCase):
             store.stop()
             (store.folder / "keys").touch(0o600)
             (store.folder / "keys").write_text("\n".join(keys))
-            store.words = ["disk", "--encryption-key", "keys"] if keys else ["disk"]
+            store.words = ["disk", "--encryption-key", "keys", "--no-auto-encryption"] if keys else ["disk"]
             store.start()
 
         restart_with(old_key)
