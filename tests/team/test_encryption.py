@@ -64,6 +64,7 @@ class Copies(EncryptionCase):
         self.assert_encrypted(store, "b", body)
         self.assert_no_secret_on_disk(store)
 
+    @unittest.skipUnless(IS_ALL, "runs with tests/run --all")
     def test_the_other_parts_are_encrypted_too(self):
         store, plain = self.existing_store(), os.urandom(5 * MIB)
         s3, old_key = store.s3, store.variables["LODE_ENCRYPTION_KEY"]
@@ -95,6 +96,7 @@ class Copies(EncryptionCase):
         self.assertIsNone(code_of(s3.copy_object, **copy, **key))
         self.assert_no_secret_on_disk(store)
 
+    @unittest.skipUnless(IS_ALL, "runs with tests/run --all")
     def test_objects_are_encrypted_in_place_with_their_metadata(self):
         store, body = self.existing_store(), os.urandom(9 * MIB)
         store.s3.put_object(Bucket="photos", Key="a", Body=body, ContentType="image/png", Metadata={"by": "ada"}, Tagging="a=b")
@@ -147,6 +149,7 @@ class WholeStore(EncryptionCase):
     def test_an_option_turns_that_off(self):
         self.assertIsNone(self.encryption_of_new(self.start("--no-auto-encryption", key=new_key())))
 
+    @unittest.skipUnless(IS_ALL, "runs with tests/run --all")
     def test_an_existing_store_stays_as_it_is_even_when_it_is_empty_again(self):
         store = self.existing_store()
         self.assertIsNone(self.encryption_of_new(store, "first"))
@@ -166,6 +169,7 @@ class WholeStore(EncryptionCase):
         self.assertIs(json.loads(store.lode("encryption", "--json"))["encrypts_all"], True)
         self.assertIn("no encryption key", plain.lode("encryption", "on", status=1))
 
+    @unittest.skipUnless(IS_ALL, "runs with tests/run --all")
     def test_a_rule_from_before_the_first_object_does_not_end_it(self):
         store, far = self.start(key=new_key()), self.start(key=new_key())
         store.lode("replicate", "add", "photos", f"{far.url}/photos", "--target-key-file", key_file())
