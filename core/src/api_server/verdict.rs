@@ -30,8 +30,8 @@ use crate::catalog::mirror::MirrorStatus;
 use crate::catalog::outbox::{ReplicaReport, TargetReport};
 use crate::catalog::postgres::standbys::Replication;
 use crate::http::refusal::Refusal;
-use crate::s3::encryption::KeyCheck;
 use crate::s3::access::PolicyTypo;
+use crate::s3::encryption::KeyCheck;
 use crate::s3::health::HealthCheck;
 
 /// How many disks a verdict names for one cause.
