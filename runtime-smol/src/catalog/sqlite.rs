@@ -104,7 +104,6 @@ pub struct SqliteCatalog {
     mirror: Option<MirroredFile>,
     /// The directory of the copy that is read in place of a catalog with an older schema. It comes last, so that it is removed
     /// after the file was closed.
-    #[expect(dead_code, reason = "it is only dropped")]
     snapshot: Option<tempfile::TempDir>,
 }
 
