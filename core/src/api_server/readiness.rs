@@ -3,7 +3,6 @@
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use super::ApiServer;
 use crate::base::address::ServerAddress;
 use crate::base::time::Instant;
 use crate::cluster::config::ApiConfig;
@@ -11,34 +10,6 @@ use crate::cluster::membership::{Member, Membership};
 use crate::http::refusal::Refusal;
 use crate::redundancy::copies::{Copies, USUAL_COPIES, quorum_of};
 use crate::redundancy::placement::hardware::HardwareName;
-
-impl ApiServer {
-    /// Assumes a cluster of any size until [`note_peers`](Self::note_peers) is called. A server that has just started cannot
-    /// tell a single data server from the last of three.
-    pub const fn await_peers(&mut self) {
-        self.membership.awaits_peers = true;
-    }
-
-    /// Whether the members are so few that the size of the cluster decides how many copies a write needs.
-    #[must_use]
-    pub fn needs_peers(&self) -> bool {
-        staying_members(&self.membership).nth(USUAL_COPIES - 1).is_none()
-    }
-
-    /// These data servers belonged to the cluster before this server started. Those that it has not heard count as missing.
-    pub fn note_peers(&mut self, peers: BTreeSet<ServerAddress>) {
-        self.membership.awaits_peers = false;
-        if !self.needs_peers() {
-            return;
-        }
-        let missed: BTreeSet<_> = self.membership.missed().map(|(server, _)| server.clone()).collect();
-        for peer in peers {
-            if !missed.contains(&peer) && !self.membership.is_forgotten(&peer) {
-                self.membership.miss_from_start(peer);
-            }
-        }
-    }
-}
 
 /// Returns how many copies a new version needs, if the servers for which `fits` holds can store it.
 ///
@@ -70,7 +41,7 @@ pub(super) fn copies_now(
 }
 
 /// The members that can hold versions, and are not leaving the cluster.
-fn staying_members(membership: &Membership) -> impl Iterator<Item = &ServerAddress> {
+pub(super) fn staying_members(membership: &Membership) -> impl Iterator<Item = &ServerAddress> {
     let members = membership.members().filter(|(_, member)| !member.is_of_the_seed() && !member.is_draining());
     members.map(|(server, _)| server)
 }

@@ -7,14 +7,14 @@ use super::ApiServer;
 use super::capacity::is_too_full_for;
 use super::context::Context;
 use super::findings::{ShardShortfall, Shortfall, Survival};
-use super::readiness::{copies_now, takes_versions, usual_copies};
+use super::readiness::{copies_now, staying_members, takes_versions, usual_copies};
 use super::upkeep::Upkeep;
 use super::upkeep::report::{Backlog, Protection};
 use crate::base::address::ServerAddress;
 use crate::base::time::Instant;
 use crate::cluster::membership::{Member, Trust};
 use crate::object::{Bucket, ObjectPath, Properties};
-use crate::redundancy::copies::{Copies, quorum_of};
+use crate::redundancy::copies::{Copies, USUAL_COPIES, quorum_of};
 use crate::redundancy::erasure::{CODED_FROM_BYTES, Redundancy, Settings, Wanted};
 use crate::redundancy::placement::domains::Domains;
 
@@ -111,6 +111,32 @@ impl ApiServer {
     pub fn missing_servers(&self) -> BTreeSet<&ServerAddress> {
         let absent = self.upkeep.iter().flat_map(|upkeep| &upkeep.state.absent_holders);
         self.membership.missed().map(|(server, _)| server).chain(absent).collect()
+    }
+
+    /// Assumes a cluster of any size until [`note_peers`](Self::note_peers) is called. A server that has just started cannot
+    /// tell a single data server from the last of three.
+    pub const fn await_peers(&mut self) {
+        self.membership.awaits_peers = true;
+    }
+
+    /// Whether the members are so few that the size of the cluster decides how many copies a write needs.
+    #[must_use]
+    pub fn needs_peers(&self) -> bool {
+        staying_members(&self.membership).nth(USUAL_COPIES - 1).is_none()
+    }
+
+    /// These data servers belonged to the cluster before this server started. Those that it has not heard count as missing.
+    pub fn note_peers(&mut self, peers: BTreeSet<ServerAddress>) {
+        self.membership.awaits_peers = false;
+        if !self.needs_peers() {
+            return;
+        }
+        let missed: BTreeSet<_> = self.membership.missed().map(|(server, _)| server.clone()).collect();
+        for peer in peers {
+            if !missed.contains(&peer) && !self.membership.is_forgotten(&peer) {
+                self.membership.miss_from_start(peer);
+            }
+        }
     }
 
     /// What the repairs have yet to do; `None` without a catalog.

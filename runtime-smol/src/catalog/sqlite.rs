@@ -267,7 +267,10 @@ impl Catalog for SqliteCatalog {
     }
 
     fn close(&self) {
-        if self.end().is_some() {
+        if let Some(snapshot) = &self.snapshot {
+            // The process may end before the catalog is dropped.
+            _ = std::fs::remove_dir_all(snapshot.path());
+        } else if self.end().is_some() {
             tracing::warn!(catalog = %self.path.display(), "a sync of the catalog has failed, so its journal is kept");
         } else if let Some(reason) = self.mirror_obstacle() {
             tracing::info!(reason, "the journal of the catalog is kept");
