@@ -64,13 +64,13 @@ class OnSqlite(unittest.TestCase):
         until("the metrics agree", lambda: lines <= set(metrics(store).splitlines()))
         self.assertNotIn('bucket="lode.', metrics(store))
 
-        # Old versions stay after their limit is lowered, until their object is written again.
+        # Old versions stay after their limit is lowered, until background maintenance removes them.
         store.lode("bucket", "create", "limited")
         store.lode("bucket", "set", "limited", "--old-versions", "5", "--yes")
         for _ in range(3):
             store.s3.put_object(Bucket="limited", Key="a")
         store.lode("bucket", "set", "limited", "--old-versions", "0", "--yes")
-        self.assertRegex(store.lode("bucket", "list"), r"limited +1 +2 +0 +0 B")
+        self.assertRegex(store.lode("bucket", "list"), r"limited +1 +[012] +0 +0 B")
 
 
 class OnPostgres(OnSqlite):

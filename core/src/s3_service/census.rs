@@ -4,8 +4,8 @@
 //! spends a limited time on it, and gets the last complete result. A large bucket takes several calls, and is counted again only
 //! after ten times as long as its census has cost. A caller that asks often can accept a result of some age.
 //!
-//! A bucket that keeps no old versions needs a census too, because those from an earlier setting stay until their key is written
-//! again. Once a census has found none, each version is an object, and a large bucket is seldom listed again.
+//! A bucket that keeps no old versions needs a census too, because those from an earlier setting stay until background
+//! maintenance removes them. Once a census has found none, each version is an object, and a large bucket is seldom listed again.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;

@@ -16,12 +16,12 @@ use super::session::Session;
 const SIZES: &str = "
     SELECT b.bucket, greatest(coalesce(sum(s.objects), 0), 0)::bigint AS objects,
            greatest(least(coalesce(sum(s.bytes), 0), 9223372036854775807), 0)::bigint AS bytes,
-           q.value AS quota, coalesce(u.uploads, 0) AS uploads, coalesce(u.bytes, 0) AS upload_bytes
+           greatest(coalesce(sum(s.uploads), 0), 0)::bigint AS uploads,
+           greatest(least(coalesce(sum(s.upload_bytes), 0), 9223372036854775807), 0)::bigint AS upload_bytes,
+           q.value AS quota
     FROM lode.buckets b LEFT JOIN lode.bucket_sizes s USING (bucket)
     LEFT JOIN lode.bucket_settings q ON q.bucket = b.bucket AND q.name = 'quota'
-    LEFT JOIN (SELECT bucket, count(*) AS uploads, least(sum(bytes), 9223372036854775807)::bigint AS bytes
-               FROM lode.uploads WHERE ended IS NULL GROUP BY bucket) u ON u.bucket = b.bucket
-    GROUP BY b.bucket, q.value, u.uploads, u.bytes ORDER BY b.bucket";
+    GROUP BY b.bucket, q.value ORDER BY b.bucket";
 
 /// The sizes of all buckets.
 pub(super) async fn sizes(session: &mut Session) -> Result<Answer, DbError> {

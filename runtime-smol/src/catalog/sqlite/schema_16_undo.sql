@@ -28,6 +28,11 @@ UPDATE undone_16 SET encryption = EXISTS (SELECT 1 FROM bucket_settings WHERE na
 VACUUM;
 
 BEGIN IMMEDIATE;
+DROP TRIGGER upload_counted;
+DROP TRIGGER upload_recounted;
+ALTER TABLE bucket_sizes DROP COLUMN uploads;
+ALTER TABLE bucket_sizes DROP COLUMN upload_low;
+ALTER TABLE bucket_sizes DROP COLUMN upload_high;
 -- The setting `ended-grants` stays. The earlier release ignores it, and restores a deleted bucket without its grants.
 PRAGMA user_version = 15;
 COMMIT;

@@ -23,13 +23,10 @@ pub(super) fn add(connection: &Connection, bucket: BucketRow, objects: i64, byte
 
 /// The sizes of all buckets.
 pub(super) fn sizes(connection: &Connection) -> Result<Answer> {
-    // SQLite's `sum` fails on an overflow, so the bytes of uploads are added in two halves, like those of the bucket.
     let mut select = connection.prepare_cached(
         "SELECT coalesce(s.objects, 0), coalesce(s.low, 0), coalesce(s.high, 0), b.name, q.value,
-                coalesce(u.uploads, 0), coalesce(u.low, 0), coalesce(u.high, 0)
+                max(coalesce(s.uploads, 0), 0), coalesce(s.upload_low, 0), coalesce(s.upload_high, 0)
          FROM buckets b LEFT JOIN bucket_sizes s ON s.bucket = b.id
-         LEFT JOIN (SELECT bucket, count(*) AS uploads, sum(bytes & 4294967295) AS low, sum(bytes >> 32) AS high
-                    FROM uploads INDEXED BY open_uploads WHERE ended IS NULL GROUP BY bucket) u ON u.bucket = b.name
          LEFT JOIN bucket_settings q ON q.bucket = b.id AND q.name = 'quota' ORDER BY b.name",
     )?;
     let rows = select.query_map((), |row| {

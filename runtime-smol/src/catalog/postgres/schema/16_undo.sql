@@ -30,6 +30,10 @@ BEGIN
     END IF;
 END $$;
 
+DROP TRIGGER upload_counted ON lode.uploads;
+DROP FUNCTION lode.upload_counted;
+ALTER TABLE lode.bucket_sizes DROP COLUMN uploads, DROP COLUMN upload_bytes;
+
 -- The setting `ended-grants` stays. The earlier release ignores it, and restores a deleted bucket without its grants.
 
 CREATE OR REPLACE FUNCTION lode.millis() RETURNS BIGINT LANGUAGE sql VOLATILE AS $$

@@ -36,7 +36,8 @@ needed (name) AS (
         (12, NULL, 'kept.kept_by_key kept.kept_by_time kept.kept_by_number kept.size_added kept.size_removed'),
         (13, NULL, 'blobs.blobs_by_foreign_id outbox.outbox_of_keys'),
         (14, NULL, 'records.records_by_owner'),
-        (15, NULL, 'outbox.outbox_held_by_key outbox.outbox_held_by_retry')
+        (15, NULL, 'outbox.outbox_held_by_key outbox.outbox_held_by_retry'),
+        (16, NULL, 'uploads.upload_counted')
     ) parts (first, last, names)
     -- A later release may have removed any of them.
     WHERE version BETWEEN first AND coalesce(last, current_setting('lode.version')::int)
