@@ -200,7 +200,7 @@ fn a_catalog_that_lacks_nothing_is_left_as_it_is() {
 
 /// The data servers have lost the record of the latest commits, so no server can notice that the catalog was reset.
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn what_was_stored_before_the_catalog_was_set_back_unnoticed_is_set_aside_and_can_come_back() {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     (0..3).for_each(|_| cluster.add_data());
@@ -242,7 +242,7 @@ fn what_was_stored_before_the_catalog_was_set_back_unnoticed_is_set_aside_and_ca
 
 /// Without `data_checksums`, PostgreSQL does not notice a flipped bit.
 #[test]
-#[ignore = "needs RabbitMQ and PostgreSQL"]
+#[ignore = "takes long: tests/run --all"]
 fn a_catalog_that_contradicts_itself_deletes_nothing_and_is_recovered_into_an_empty_one() {
     let postgres = Postgres::shared();
     let url = postgres.database();
@@ -416,7 +416,7 @@ fn a_later_backup_can_be_restored_after_an_earlier_one() {
 
 /// The backup has all commits that data servers remember under its id.
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn a_backup_from_before_the_last_recovery_is_noticed() {
     let mut cluster = hurried(&Broker::shared().vhost(), None, 3);
     put(&cluster, "before", b"before");
@@ -434,7 +434,7 @@ fn a_backup_from_before_the_last_recovery_is_noticed() {
 
 /// An operator tries out a backup: it is reconciled in another place, while the cluster goes on.
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn reconciling_a_copy_of_the_catalog_does_not_disturb_the_cluster() {
     let mut cluster = hurried(&Broker::shared().vhost(), None, 3);
     let copy = format!("{}.copy", cluster.catalog());
@@ -471,7 +471,7 @@ fn any_single_data_server_brings_back_all_objects_that_it_holds() {
 /// Three of four data servers are down while the catalog is reconciled. The objects that only they hold return with
 /// them.
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn what_lies_on_data_servers_that_were_down_is_neither_cleared_away_nor_forgotten() {
     let mut cluster = set_back_before_many();
     let url = cluster.catalog();

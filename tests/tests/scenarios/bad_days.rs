@@ -64,7 +64,7 @@ fn two_stores_on_one_vhost_keep_to_their_own_disks() {
 }
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn wrong_addresses_are_named_on_both_sides() {
     let folder = Scratch::new();
     write_keys(&folder.join("key"), &[&new_key()]);
@@ -142,7 +142,7 @@ fn a_server_is_not_ready_while_its_catalog_is_full() {
 }
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn disks_with_a_wrong_password_for_the_broker_are_used_over_http() {
     let bus = Broker::shared().vhost();
     let (mut cluster, wrong) = (store(&bus, 3, &[]), bus.replace(":guest@", ":mistyped@"));

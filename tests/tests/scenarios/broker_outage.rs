@@ -28,7 +28,7 @@ fn no_request_fails_while_the_broker_is_killed_and_started() {
 
 /// A paused broker neither answers nor closes its connections, so at first the servers cannot notice the outage.
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn no_request_fails_while_the_broker_is_paused() {
     let broker = Broker::start();
     let cluster = Cluster::start(&broker.url(), 2, 3);

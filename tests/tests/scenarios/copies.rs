@@ -22,7 +22,7 @@ fn cluster() -> Cluster {
 }
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn two_of_six_servers_are_killed_one_after_the_other_and_no_request_fails() {
     let mut cluster = cluster();
     let load = Load::start(&Plan::mixed(&cluster));
@@ -45,7 +45,7 @@ fn two_of_six_servers_are_killed_one_after_the_other_and_no_request_fails() {
 }
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn a_large_put_goes_on_without_a_data_server_that_stands_still() {
     put_beside_a_server_that_stands_still();
 }

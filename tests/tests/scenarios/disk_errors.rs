@@ -86,7 +86,7 @@ fn copies_that_cannot_be_read_are_found_by_a_scrub_and_made_anew() {
 }
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn a_disk_of_which_nothing_can_be_read_is_told_of_and_its_copies_are_made_anew() {
     let mut cluster = stored();
     let (root, aside) = (cluster.root(1), cluster.root(1).join("aside"));

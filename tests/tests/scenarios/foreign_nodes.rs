@@ -95,7 +95,7 @@ fn our_api_server_works_with_the_seeds_data_servers() {
 /// While nodes of the seed may be alive, each query gets its own reply queue. A busy broker can take longer to create
 /// that queue than the whole query may take, which would leave the node no time to answer.
 #[test]
-#[ignore = "needs RabbitMQ and Python"]
+#[ignore = "takes long: tests/run --all"]
 fn a_slow_broker_does_not_make_an_object_at_the_seed_missing() {
     let broker = Broker::start();
     let mut cluster = Cluster::with_defaults(&broker.url());

@@ -24,7 +24,7 @@ fn succeeds(output: &Output) -> String {
 }
 
 #[test]
-#[ignore = "needs root, for network namespaces"]
+#[ignore = "takes long: tests/run --all"]
 fn no_object_is_missed_when_a_machine_is_switched_off_moves_or_is_cut_off() {
     in_own_network(|| {
         let mut stage = Stage::start(false);
@@ -182,7 +182,7 @@ fn operators_name_disks_by_their_ids_and_machines_by_their_addresses() {
 }
 
 #[test]
-#[ignore = "needs root, for network namespaces"]
+#[ignore = "takes long: tests/run --all"]
 fn the_last_writes_of_a_killed_machine_do_not_replace_later_ones_in_a_recovery() {
     /// The key, and its content through the first and then the third machine. `None` deletes it.
     const WRITES: [(&str, Option<&str>, Option<&str>); 3] =

@@ -152,7 +152,7 @@ fn a_full_sqlite_catalog_is_507_for_each_way_to_write() {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "takes long: tests/run --all"]
 fn a_postgresql_that_is_full_is_507_and_one_that_is_down_is_told() {
     let (postgres, root) = (Postgres::start(), Scratch::new());
     let database = postgres.database();

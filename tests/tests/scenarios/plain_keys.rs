@@ -336,7 +336,7 @@ fn lode_takes_its_key_from_the_environment_or_a_file() {
 }
 
 #[test]
-#[ignore = "needs S3 clients"]
+#[ignore = "takes long: tests/run --all"]
 fn lode_takes_its_key_from_a_profile_that_aws_cli_has_written() {
     let doors = Doors::start();
     doors.close();

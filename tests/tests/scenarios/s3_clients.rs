@@ -222,7 +222,7 @@ fn faults_of_other_stores_are_not_there() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "takes long: tests/run --all"]
 fn boto3_with_uploads_in_parts() {
     uploads("Uploads");
 }

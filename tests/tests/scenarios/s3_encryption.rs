@@ -17,7 +17,7 @@ fn write_keys(file: &Path, keys: &[u8]) {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "takes long: tests/run --all"]
 fn boto3_encrypts_objects() {
     let folder = Scratch::new();
     let file = folder.join("key");

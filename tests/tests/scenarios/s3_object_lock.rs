@@ -48,7 +48,7 @@ fn the_plain_interface_gets_no_way_round_locks() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "takes long: tests/run --all"]
 fn a_rebuilt_catalog_has_the_locks() {
     let mut store = Store::start();
     run(&store, "BeforeTheLoss");
@@ -66,7 +66,7 @@ fn a_rebuilt_catalog_has_the_locks() {
 
 /// The backup is from before any bucket had locks.
 #[test]
-#[ignore = "needs S3 clients"]
+#[ignore = "takes long: tests/run --all"]
 fn accepting_a_backup_gives_up_no_locked_version() {
     let mut store = Store::start();
     let aws = |store: &Store, arguments: &str| {

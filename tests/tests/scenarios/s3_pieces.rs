@@ -40,7 +40,7 @@ fn a_large_put_is_whole_or_nothing_although_the_server_dies() {
 
 /// Who reads an object that is deleted gets it to its end, for a while. After that, the answer looks broken.
 #[test]
-#[ignore = "needs RabbitMQ and Python"]
+#[ignore = "takes long: tests/run --all"]
 fn a_deleted_object_is_read_to_its_end() {
     let folder = Scratch::new();
     let (cluster, endpoints) = cluster_with_s3(&folder, 1, &["--garbage-age", "10s"]);

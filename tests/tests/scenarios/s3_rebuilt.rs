@@ -220,7 +220,7 @@ fn changed_tags_survive_a_rebuild_and_a_restored_backup() {
 
 /// After the loss, the operator goes on with an empty catalog for a while.
 #[test]
-#[ignore = "needs S3 clients"]
+#[ignore = "takes long: tests/run --all"]
 fn keys_and_settings_of_buckets_come_back() {
     let mut store = Store::start();
     let change = |store: &Store, arguments: &[&str]| {
@@ -386,7 +386,7 @@ fn hurried(folder: &Scratch, garbage_age: &str) -> (Cluster, SocketAddr) {
 }
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn an_unfinished_upload_outlasts_the_garbage_and_a_restart() {
     let folder = Scratch::new();
     let (mut cluster, s3) = hurried(&folder, "2s");
@@ -411,7 +411,7 @@ fn an_unfinished_upload_outlasts_the_garbage_and_a_restart() {
 
 /// Catalog and disks keep nothing of objects that were deleted some time ago.
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn deleted_objects_leave_nothing_behind() {
     let folder = Scratch::new();
     let (cluster, s3) = hurried(&folder, "5s");
@@ -450,7 +450,7 @@ fn deleted_objects_leave_nothing_behind() {
 
 /// The completion drops the copied part, because the object refers to the source itself.
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn nothing_counts_as_lost_if_an_upload_with_a_copied_part_was_completed_after_the_backup() {
     let (folder, body) = (Scratch::new(), content::bytes("source", 16 << 20));
     let (mut cluster, s3) = hurried(&folder, "2s");

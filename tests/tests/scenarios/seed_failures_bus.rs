@@ -33,7 +33,7 @@ const MALFORMED: [&[u8]; 15] = [
 ];
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn failure_01_broker_restart_leaves_everybody_in_the_cluster() {
     let broker = Broker::start();
     let mut cluster = Cluster::start(&broker.url(), 2, 3);
@@ -169,7 +169,7 @@ fn failure_13_starts_leave_no_queue_behind() {
 }
 
 #[test]
-#[ignore = "needs RabbitMQ and Python"]
+#[ignore = "takes long: tests/run --all"]
 fn failure_14_paused_data_servers_are_not_waited_for_without_end_and_come_back() {
     let cluster = Cluster::start(&Broker::shared().vhost(), 1, 3);
     let api = &cluster.apis[0];

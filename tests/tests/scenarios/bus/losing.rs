@@ -56,7 +56,7 @@ fn a_broker_that_is_absent_at_start_is_waited_for() {
 }
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn the_next_host_of_the_url_takes_over() {
     let (absent, first, second) = (Broker::stopped(), Broker::start(), Broker::start());
     let url = format!("{},{},{}", absent.url(), first.address(), second.address());
@@ -92,7 +92,7 @@ pub(crate) fn broker_hangs() -> Duration {
 }
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn a_broker_that_takes_no_messages_is_noticed_by_all_and_left_in_peace() {
     broker_takes_no_messages();
 }
@@ -139,7 +139,7 @@ fn a_long_alarm_needs_one_connection_and_ends_if_the_broker_hangs() {
 }
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn a_deleted_exchange_is_made_again_and_everybody_bound_to_it() {
     let url = Broker::shared().vhost();
     let (api, data) = (Server::up_on(&url, Role::Api), Server::up_on(&url, Role::Data));

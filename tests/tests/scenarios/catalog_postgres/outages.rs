@@ -171,7 +171,7 @@ pub(crate) fn ask_a_server_that_is_away() -> Duration {
 
 /// A dropped future leaves its connection in the middle of an exchange. No other request may get that connection.
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "takes long: tests/run --all"]
 fn requests_that_are_given_up_spoil_nothing() {
     let postgres = Postgres::shared();
     let catalog = connect(&postgres.database());

@@ -320,7 +320,7 @@ fn a_page_of_the_shards_on_a_server_takes_few_rows_however_many_it_has() {
 
 /// An open snapshot keeps every old state of a row, such as that with the size of a bucket. Writes must not go through these.
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "takes long: tests/run --all"]
 fn writes_touch_no_more_pages_the_longer_a_snapshot_is_open() {
     let postgres = Postgres::start();
     // A prepared transaction keeps old rows like the snapshot of `pg_dump`, and needs no process.

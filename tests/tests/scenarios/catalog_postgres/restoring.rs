@@ -124,7 +124,7 @@ fn open_connections_notice_each_kind_of_restore() {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "takes long: tests/run --all"]
 fn a_running_server_migrates_a_backup_of_an_earlier_version() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     drop(connect(&database));

@@ -130,7 +130,7 @@ fn after_a_failover_nothing_is_sent_in_the_old_generation_and_the_old_primary_is
 }
 
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "takes long: tests/run --all"]
 fn a_server_that_has_started_on_a_former_primary_moves_to_its_successor_and_warns() {
     let former = Postgres::start();
     let database = former.database();
@@ -164,7 +164,7 @@ fn a_server_that_has_started_on_a_former_primary_moves_to_its_successor_and_warn
 }
 
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "takes long: tests/run --all"]
 fn a_first_host_that_hangs_is_passed_over() {
     let primary = Postgres::start();
     let database = primary.database();
@@ -196,7 +196,7 @@ fn a_promoted_standby_is_found_while_the_old_primary_still_waits_for_it() {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "takes long: tests/run --all"]
 fn while_the_synchronous_standby_is_away_reads_go_on_and_commits_do_not_pile_up() {
     let primary = Postgres::start();
     // As with logins that are rotated: the tables belong to a role without privileges.

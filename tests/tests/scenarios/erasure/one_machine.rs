@@ -78,7 +78,7 @@ fn any_two_disks_may_be_lost_and_a_third_gives_503() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "takes long: tests/run --all"]
 fn shards_that_are_damaged_or_mixed_up_are_worked_around_and_rebuilt() {
     let (mut store, roots) = filled();
     store.stop();
@@ -111,7 +111,7 @@ fn shards_that_are_damaged_or_mixed_up_are_worked_around_and_rebuilt() {
 }
 
 #[test]
-#[ignore = "needs root and Python"]
+#[ignore = "takes long: tests/run --all"]
 fn a_full_disk_fails_no_write_and_gets_its_shards_once_it_has_room() {
     let disks = [512, 512, 512, 512, 512, 64].map(|mebibytes| folder::SmallDisk::mount(mebibytes << 20));
     let mut store = six_disks().and(&["--reserve", "1MiB", "--audit-every", "4s"]);

@@ -80,7 +80,7 @@ pub(crate) fn stop_after_writes() -> Duration {
 
 /// After a wrong mount or a mistyped path, API servers start with an empty catalog.
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn an_empty_catalog_in_the_place_of_a_lost_one_serves_nothing_until_it_is_started_afresh() {
     let mut stage = Stage::on_sqlite();
     let _ = stage.send(0, "PUT", "/objects/before", &[], b"before").expect(200);

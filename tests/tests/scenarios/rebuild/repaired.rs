@@ -13,7 +13,7 @@ const HEADERS: [(&str, &str); 5] = [
 ];
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn headers_of_an_object_are_there_after_a_repair_and_a_rebuild() {
     let mut stage = Stage::on_sqlite();
     stage.stop_apis();

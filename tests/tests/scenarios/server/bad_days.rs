@@ -57,7 +57,7 @@ fn a_disk_that_dies_is_replaced_without_a_restart() {
 }
 
 #[test]
-#[ignore = "needs curl"]
+#[ignore = "takes long: tests/run --all"]
 fn a_disk_that_dies_is_given_up_without_a_restart() {
     let store = filled(6);
     unplug(&store, 3);
@@ -68,7 +68,7 @@ fn a_disk_that_dies_is_given_up_without_a_restart() {
 }
 
 #[test]
-#[ignore = "needs curl"]
+#[ignore = "takes long: tests/run --all"]
 fn a_disk_that_is_absent_at_the_start_is_replaced_without_another() {
     let mut store = filled(6);
     store.stop();
@@ -83,7 +83,7 @@ fn a_disk_that_is_absent_at_the_start_is_replaced_without_another() {
 }
 
 #[test]
-#[ignore = "needs curl"]
+#[ignore = "takes long: tests/run --all"]
 fn locks_hold_back_other_versions_only_while_absent_disks_may_know_of_one() {
     let mut store = filled(6);
     let _ = store.send_with("/vault", &["-X", "PUT", "-H", "x-amz-bucket-object-lock-enabled:true"]).expect(200);

@@ -38,7 +38,7 @@ fn order_and_paths_may_change_and_a_new_folder_gets_copies() {
 }
 
 #[test]
-#[ignore = "needs curl"]
+#[ignore = "takes long: tests/run --all"]
 fn a_missing_disk_is_complained_of_until_it_is_replaced() {
     let mut store = filled_with(3, &["--redundancy", "3"]);
     let (blobs, dead) = (await_copies(&store, 3), id_of(&store, 2));

@@ -71,7 +71,7 @@ fn a_loss_is_still_reported_after_a_scrub_has_found_the_copies_of_a_dead_disk_da
 }
 
 #[test]
-#[ignore = "needs curl"]
+#[ignore = "takes long: tests/run --all"]
 fn a_disk_that_was_given_up_is_not_asked_for_after_a_restart() {
     let (mut store, at) = store_without_redundancy();
     let dead = id_of(&store, at);

@@ -113,7 +113,7 @@ fn a_frozen_disk_is_named_and_fails_no_request() {
 }
 
 #[test]
-#[ignore = "needs root and a loop device"]
+#[ignore = "takes long: tests/run --all"]
 fn a_frozen_disk_with_the_catalog_is_named_and_stops_the_server() {
     let (mut store, disks) = mounted_with_single_catalog();
     store.await_health();
@@ -132,7 +132,7 @@ fn a_frozen_disk_with_the_catalog_is_named_and_stops_the_server() {
 }
 
 #[test]
-#[ignore = "needs root and a loop device"]
+#[ignore = "takes long: tests/run --all"]
 fn disks_die_and_are_replaced_under_load() {
     let (mut store, mut disks) = mounted_with_single_catalog();
     let failures = extent::some_or_all::<&[&[usize]]>(&[&[1, 4]], &[&[1], &[2], &[3], &[4], &[5], &[1, 4]]);

@@ -22,7 +22,7 @@ fn put(store: &OneMachine, number: usize) -> u16 {
 }
 
 #[test]
-#[ignore = "needs root"]
+#[ignore = "takes long: tests/run --all"]
 fn a_new_disk_makes_room_on_full_ones() {
     let disks = [32, 32, 32, 32, 48].map(|mib| SmallDisk::mount(mib << 20));
     let mut store = OneMachine::with_folders(0).and(&["--reserve", "4MiB", "--copies", "3"]);

@@ -171,7 +171,7 @@ fn a_replaced_null_version_stays_gone_after_its_successor_is_removed() {
 }
 
 #[test]
-#[ignore = "needs root"]
+#[ignore = "takes long: tests/run --all"]
 fn a_key_that_is_revoked_on_a_full_disk_stays_revoked() {
     let disk = lode_tests::disks::folder::SmallDisk::mount(32 << 20);
     let mut store = OneMachine::with_folders(0).and(&["--buckets", "photos", "--reserve", "8MiB"]);
@@ -283,7 +283,7 @@ fn a_lost_catalog_is_not_rebuilt_unasked_while_absent_disks_could_hide_objects()
 }
 
 #[test]
-#[ignore = "needs root and a loop device"]
+#[ignore = "takes long: tests/run --all"]
 fn a_file_system_that_fails_under_the_catalog_ends_the_server_and_is_left_out() {
     for fail in [Ext4::abort, Ext4::shut_down] {
         let mut store = OneMachine::with_folders(0).and(&["--buckets", "photos"]).and(&SINGLE_CATALOG);

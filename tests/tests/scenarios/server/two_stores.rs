@@ -9,7 +9,7 @@ use lode_tests::server::{LIMIT, OneMachine};
 use super::{assert_holds, fill, printed};
 
 #[test]
-#[ignore = "needs RabbitMQ and PostgreSQL"]
+#[ignore = "takes long: tests/run --all"]
 fn a_store_does_not_claim_the_new_disks_of_another_whose_database_is_down() {
     let bus = Broker::shared().vhost();
     let cluster_key = printed(&lode::command().arg("cluster-key").output().expect("lode runs"));

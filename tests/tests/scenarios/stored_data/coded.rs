@@ -27,14 +27,14 @@ fn the_six_folders_of_a_server_open_whole() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "takes long: tests/run --all"]
 fn the_six_folders_of_a_server_open_whole_without_their_catalog() {
     on_one_machine("recovered");
 }
 
 /// Only this one reads the stored parity.
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "takes long: tests/run --all"]
 fn four_of_the_six_folders_of_a_server_open_whole() {
     on_one_machine("degraded");
 }
@@ -46,7 +46,7 @@ fn a_store_with_postgres_opens_whole() {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL and Python"]
+#[ignore = "takes long: tests/run --all"]
 fn a_store_with_postgres_opens_whole_without_its_catalog() {
     with_postgres("recovered");
 }

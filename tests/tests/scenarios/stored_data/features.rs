@@ -69,7 +69,7 @@ fn a_store_with_postgres_opens_whole() {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL and Python"]
+#[ignore = "takes long: tests/run --all"]
 fn a_store_with_sqlite_gives_the_same_answers_after_its_move_to_postgres() {
     check("sqlite", SQLITE_PORT_BASE, ["moved", "write"], Some(Postgres::shared().database()));
 }

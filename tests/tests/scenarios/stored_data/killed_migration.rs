@@ -9,7 +9,7 @@ fn sqlite_loses_nothing() {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL and Python"]
+#[ignore = "takes long: tests/run --all"]
 fn postgres_loses_nothing() {
     with_postgres("killed");
 }

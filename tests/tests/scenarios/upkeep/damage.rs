@@ -17,7 +17,7 @@ use super::stage::Stage;
 const DAMAGES: [fn(&Path, &Path); 3] = [cut, removed, exchanged];
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn files_that_are_cut_removed_and_exchanged_are_found_and_mended() {
     let mut stage = Stage::new();
     // Too long to be packed.
@@ -35,7 +35,7 @@ fn files_that_are_cut_removed_and_exchanged_are_found_and_mended() {
 }
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn segments_that_are_cut_or_removed_are_found_and_mended() {
     let mut stage = Stage::new();
     stage.put(60);

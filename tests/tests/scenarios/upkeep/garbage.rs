@@ -35,7 +35,7 @@ fn what_is_overwritten_deleted_or_broken_off_is_gone_after_the_garbage_age_also_
 }
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn the_blobs_of_another_catalog_are_left_alone() {
     let mut stage = Stage::new();
     stage.put(20);

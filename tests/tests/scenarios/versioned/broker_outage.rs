@@ -88,7 +88,7 @@ fn clone(stream: &TcpStream) -> TcpStream {
 
 /// It learns the addresses of the data servers from the catalog.
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn an_api_server_that_starts_without_a_broker_serves() {
     let broker = Broker::start();
     let mut cluster = super::cluster(&broker.url(), None, 4);

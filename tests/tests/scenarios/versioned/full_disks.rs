@@ -16,7 +16,7 @@ const OBJECT_BYTES: usize = 700_000;
 const LIMIT: Duration = wait::LIMIT;
 
 #[test]
-#[ignore = "needs root and RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn a_disk_that_is_full_is_done_without_as_long_as_there_are_others() {
     let disks = [(); 4].map(|()| SmallDisk::mount(2 * DISK_BYTES));
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
@@ -84,7 +84,7 @@ fn when_all_disks_are_full_it_is_said_and_room_that_is_made_is_used() {
 
 /// The disks of the data servers have room.
 #[test]
-#[ignore = "needs root and RabbitMQ"]
+#[ignore = "takes long: tests/run --all"]
 fn some_can_be_deleted_when_other_files_fill_the_disk_of_the_catalog() {
     let disk = SmallDisk::mount(DISK_BYTES);
     let mut cluster = Cluster::empty(&Broker::shared().vhost());

@@ -68,7 +68,7 @@ fn nothing_is_denied_or_written_twice_and_reconcile_brings_everything_back() {
 }
 
 #[test]
-#[ignore = "needs RabbitMQ and PostgreSQL"]
+#[ignore = "takes long: tests/run --all"]
 fn a_standby_that_does_not_know_that_a_key_is_required_opens_nothing() {
     let primary = Postgres::start();
     let database = primary.database();
