@@ -42,6 +42,7 @@ class Guards(Stage):
             "mkdir e; ln -s gone e/private.key; minio server data -S e": "needs both",
             "minio server data -S mistyped": "does not exist",
             "mkdir g; touch g/cert.pem; minio server data -S g": "has no certificate",
+            "mkdir -p u/CAs; touch u/cert.pem u/key.pem; minio server data -S u": "u has no certificate",
             "mkdir -p h/CAs; issue a.test ca; deploy a.test h/a.test; minio server data -S h": "--certs-dir h/a.test",
         }.items():
             with self.subTest(script):

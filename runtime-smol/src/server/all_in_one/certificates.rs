@@ -47,8 +47,7 @@ pub(super) fn find(args: &ServerArgs, minio: &mut Variables) -> Result<Option<Ce
         return Ok(Some(Certificates { files: TlsFiles::read(certificate, &key).map_err(unusable)?, key }));
     }
     if let Some(dir) = &args.tls.certs_dir {
-        let is_only_for_trust = names_in(dir).is_none() && dir.join(CAS).is_dir() && subdirectories(dir).is_empty();
-        if !is_only_for_trust {
+        if !has_only_cas(dir) {
             return read_directory(dir, minio).map(Some);
         }
         minio.warn(format!(
@@ -67,6 +66,13 @@ pub(super) fn find(args: &ServerArgs, minio: &mut Variables) -> Result<Option<Ce
             .warn(format!("this server speaks plain HTTP: for MinIO's certificate, add --certs-dir {}", dir.display()));
     }
     Ok(None)
+}
+
+/// Any other file may be a certificate under an unknown name. Hidden ones, such as those of Kubernetes, do not count.
+fn has_only_cas(dir: &Path) -> bool {
+    let Ok(entries) = fs::read_dir(dir) else { return false };
+    let mut names = entries.flatten().map(|entry| entry.file_name());
+    dir.join(CAS).is_dir() && names.all(|name| name == CAS || name.as_encoded_bytes().starts_with(b"."))
 }
 
 /// Reads the default certificate from this directory, and further ones from its subdirectories.
