@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::FutureExt as _;
 use lode_core::base::time::Instant;
 use lode_core::cluster::wire::DiskOwner;
-use lode_core::data_server::disk_set::CatalogWatch;
+use lode_core::data_server::disk_set::{CatalogWatch, Content};
 use lode_core::redundancy::erasure::Redundancy;
 use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::catalog::sqlite::mirror::Mirror;
@@ -77,10 +77,13 @@ pub(super) fn start(context: Context<'_>, disks: Disks) -> Result<Started, Stop>
 fn start_store(
     args: &ServerArgs,
     settings: &Settings,
-    surveyed: Vec<SurveyedDir>,
+    mut surveyed: Vec<SurveyedDir>,
     mut disks: Disks,
     process: &Process,
 ) -> Result<Started, Stop> {
+    if args.disks.read_only_without_missing_disks {
+        leave_out_empty_directories(&mut surveyed);
+    }
     // These checks come before any directory becomes a disk, so that a refused start creates nothing.
     let mut store = Store::plan(surveyed, settings.catalog_kind())?;
     settings.redundancy.check_disk_count(&store)?;
@@ -142,6 +145,20 @@ fn start_store(
     let root = kept_key::choose_and_save(&mut store, settings.root.clone())?;
     let redundancy = catalog.and_then(|catalog| smol::block_on(settings.redundancy.read_and_compare(&store, catalog)));
     Ok(Started { store, disks, catalog: opened, watchdog, redundancy, root, bucket_folders, audit })
+}
+
+/// An empty directory of an existing store may be the mount point of a missing disk, and a rescue must not replace that disk.
+fn leave_out_empty_directories(surveyed: &mut Vec<SurveyedDir>) {
+    let has_store = surveyed.iter().any(|found| found.file.is_some());
+    if !has_store {
+        return;
+    }
+    for empty in surveyed.extract_if(.., |found| matches!(found.folder.content, Content::Empty { exists: true, .. })) {
+        tracing::warn!(
+            "skipping a directory: {} is empty, and --read-only-without-missing-disks adds no disks",
+            empty.dir
+        );
+    }
 }
 
 /// Opens the catalog that several machines share, and tells the disks which store they belong to. Returns `None` on one machine.

@@ -53,6 +53,8 @@ fn a_missing_disk_is_complained_of_until_it_is_replaced() {
 
     // One of three disks is not enough for a write.
     let second = store.folders.remove(1);
+    // The empty mount point of the missing disk is left alone.
+    fs::create_dir(&store.folders[1]).expect("it can be made");
     store.options.push("--read-only-without-missing-disks".into());
     store.start();
     store.options.pop();
@@ -62,7 +64,7 @@ fn a_missing_disk_is_complained_of_until_it_is_replaced() {
     store.stop();
 
     store.folders.insert(1, second);
-    fs::create_dir(&store.folders[2]).expect("it can be made");
+    assert_eq!(fs::read_dir(&store.folders[2]).expect("it can be read").count(), 0);
     store.start();
     assert_says(&store.log(), &[&dead, "was replaced by a new disk"]);
     assert!(await_copies(&store, 3) >= blobs + 5 && !status(&store).contains(&dead));
