@@ -159,6 +159,10 @@ class OnSqlite(unittest.TestCase):
             s3.put_object(Bucket="leveled", Key="in/a", ACL="public-read")
             self.assertEqual(code_of(s3.list_objects_v2, Bucket="leveled"), "AccessDenied")
 
+    def test_a_bucket_that_was_created_without_its_versioning_is_named(self):
+        refusal = self.lode("bucket", "create", "half-made", "--versioning", key=new_key(self.store), status=1)
+        self.assertRegex(refusal, "half-made exists, but its versioning is unchanged.*--bucket-settings")
+
     def test_a_bucket_that_does_not_suit_its_backup_key_gets_a_warning(self):
         self.lode("bucket", "create", "backups")
         self.assertIn("restic", self.lode("key", "create", "nightly", "--backup", "--bucket", "backups"))
@@ -334,4 +338,7 @@ class OnSqlite(unittest.TestCase):
 class OnPostgres(OnSqlite):
     @staticmethod
     def start():
-        return Cluster(database("everyday"))
+        cluster = Cluster(database("everyday"))
+        # Otherwise the HTTP API of `lode dev` lets anybody change a bucket's settings.
+        cluster.lode("key", "require", "on")
+        return cluster

@@ -159,12 +159,23 @@ async fn create(
     }
     // Creating a bucket again must not take away the protection that it has.
     if let Some(switch) = versioning.filter(|switch| *switch == Switch::On || !existed) {
-        message += &versions::switch(&servers, name, switch).await?;
+        let switched = versions::switch(&servers, name, switch).await;
+        message += &switched.map_err(|failure| explain_refused_versioning(failure, name))?;
         report.versioning = Some(switch == Switch::On);
     }
     output.done(&message, &to_json(&report))?;
     Admin::new(cluster).warn_about_backups(Some(name), output).await;
     Ok(())
+}
+
+/// An access key for objects may create a bucket, but not turn its versioning on. The user must not take that bucket for protected.
+fn explain_refused_versioning(failure: Failure, bucket: &Bucket) -> Failure {
+    let Failure::Refused { status: 403, code, message } = failure else { return failure };
+    let message = format!(
+        "the bucket {bucket} exists, but its versioning is unchanged, because that needs an access key with --bucket-settings. \
+         {message}"
+    );
+    Failure::Refused { status: 403, code, message }
 }
 
 async fn delete(OneBucketArgs { name, cluster, .. }: &OneBucketArgs, output: Output) -> Result<(), Failure> {
