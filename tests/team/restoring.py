@@ -14,7 +14,7 @@ from postgres import Cluster, database
 class EncryptingCluster(Cluster):
     def spawn(self) -> None:
         self.variables.setdefault("LODE_ENCRYPTION_KEY", subprocess.check_output([LODE, "encryption-key"], text=True).strip())
-        self.variables["LODE_NO_AUTO_ENCRYPTION"] = "on"
+        self.variables.setdefault("LODE_NO_AUTO_ENCRYPTION", "on")
         super().spawn()
 
 

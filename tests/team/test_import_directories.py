@@ -24,7 +24,8 @@ class DirectoriesCase(TestCase):
     maxDiff = 4000
 
     def new_store(self) -> Store:
-        return Store(variables=KMS)
+        # The answers are compared with MinIO's, which has encrypted only some objects.
+        return Store(variables=KMS | {"MINIO_KMS_AUTO_ENCRYPTION": "off"})
 
     def setUp(self) -> None:
         self.store = self.new_store()

@@ -84,6 +84,9 @@ CALLS = {
     "POST undo": ("admin:Undo", "bucket=past&to=SINCE&plan=0", None),
     "GET undo-into": ("admin:ReadHistory", "bucket=past&to=SINCE&into=restored", None),
     "POST undo-into": ("admin:ReadHistory", "bucket=past&to=SINCE&into=restored", None),
+    "GET encryption": (LOGIN, "", None),
+    "PUT set-encryption": (EVERYTHING, "status=off", None),
+    "POST test-encryption": (EVERYTHING, "", None),
     "GET targets": ("admin:ServerInfo", "", None),
     "PUT add-target": (EVERYTHING, "name=hook", {"url": Webhook().url}),
     "POST test-target": (EVERYTHING, "name=hook", None),
@@ -182,7 +185,7 @@ class TheTable(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.store = store = Store("disk", *BEHIND_PROXY)
+        cls.store = store = Store("disk", *BEHIND_PROXY, variables={"LODE_ENCRYPTION_KEY": "01" * 32})
         cls.addClassCleanup(store.stop)
         store.s3.put_object(Bucket="objects", Key="kept", Body=b"content")
         store.s3.create_bucket(Bucket="past")

@@ -62,6 +62,8 @@ class StolenRoot(Restoring):
             "PUT set-bucket-quota": ("bucket=live", {"quota": 1}),
             "PUT imported-bucket": ("bucket=live", {"source": "0" * 16, "settings": {}, "restart": True}),
             "PUT imported-users": ("", {"imported": {}}),
+            "POST test-encryption": ("", None),
+            "PUT set-encryption": ("status=off", None),
             "PUT add-target": ("name=hook", {"url": Webhook().url}),
             "POST test-target": ("name=hook", None),
             "POST clear-target-gap": ("name=hook", None),
@@ -115,6 +117,10 @@ class StolenRoot(Restoring):
         for bucket in buckets:
             self.put(bucket, "small", Tagging="a=b")
             self.put(bucket, "large", "client/large", size=1_200_000)
+        # With this option, the server would refuse to test the encryption of all objects.
+        self.store.stop()
+        self.store.variables["LODE_NO_AUTO_ENCRYPTION"] = "off"
+        self.store.start()
         before, then = [self.objects(bucket) for bucket in buckets], self.moment()
         self.make_all_calls(empty_at)
         self.use_all_routes()
