@@ -4,10 +4,10 @@ import json
 import os
 import shutil
 import threading
-from unittest import TestCase
+from unittest import TestCase, skipUnless
 
 from adopting import Adopter, Fixture, assert_serves, corrupt, minio_files, object_files
-from harness import HTTP, Store, code_of, until
+from harness import HTTP, IS_ALL, Store, code_of, until
 from importing import listing
 
 ADOPT = "--adopt-minio"
@@ -44,9 +44,11 @@ class Formats(AdoptionCase):
     def test_six_disks_of_which_one_was_away_during_deletions(self) -> None:
         self.adopt("2025-six-disks")
 
+    @skipUnless(IS_ALL, "runs with tests/run --all")
     def test_two_pools(self) -> None:
         self.adopt("2025-two-pools")
 
+    @skipUnless(IS_ALL, "runs with tests/run --all")
     def test_an_older_release_that_encrypts_with_chacha20(self) -> None:
         self.adopt("2023-four-disks")
 
@@ -60,6 +62,7 @@ class Faults(AdoptionCase):
         store.start(ADOPT)
         assert_serves(self, store, self.volume.answers)
 
+    @skipUnless(IS_ALL, "runs with tests/run --all")
     def test_corrupt_shards_and_metadata_are_made_up_for(self) -> None:
         store = self.begin("2023-four-disks")
         for path in self.disks[0].rglob("part.*"):
@@ -77,6 +80,7 @@ class Faults(AdoptionCase):
         self.assertTrue(any("MinIO had 2 pools" in line for line in store.left_behind()))
         self.assertNotIn("was imported", store.log.read_text())
 
+    @skipUnless(IS_ALL, "runs with tests/run --all")
     def test_a_missing_key_for_encryption_can_still_be_given(self) -> None:
         store = self.begin("2025-six-disks")
         key = store.variables.pop("MINIO_KMS_SECRET_KEY")
@@ -89,6 +93,7 @@ class Faults(AdoptionCase):
         assert_serves(self, store, self.volume.answers)
         self.assertFalse((self.disks[0] / "lode.sys/left-behind.txt").exists())
 
+    @skipUnless(IS_ALL, "runs with tests/run --all")
     def test_a_lost_key_for_encryption_can_be_accepted(self) -> None:
         store = self.begin("2023-four-disks")
         del store.variables["MINIO_KMS_SECRET_KEY"]
@@ -99,6 +104,7 @@ class Faults(AdoptionCase):
         self.assertEqual(listing(store.s3, "secret"), [])
         self.assertEqual(store.admin("GET", "list-users"), {})
 
+    @skipUnless(IS_ALL, "runs with tests/run --all")
     def test_kills_at_any_moment_of_freeing_lose_nothing(self) -> None:
         store = self.begin("2025-six-disks")
         for bucket in ["history", "plain", "secret"]:
@@ -283,6 +289,7 @@ class Afterwards(AdoptionCase):
         self.assertIn("does not use these directories", other.lode("free-minio", *self.disks, "--yes", "--also-changed", status=2))
         self.assertEqual(minio_files(self.disks), before)
 
+    @skipUnless(IS_ALL, "runs with tests/run --all")
     def test_freed_objects_do_not_look_deleted_after_minio_is_enabled_again(self) -> None:
         store = self.begin("2025-one-disk")
         store.start(FREE)

@@ -10,7 +10,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 import postgres
-from harness import Store, code_of, until
+from harness import IS_ALL, Store, code_of, until
 from importing import Importer, contents, listing, put_parts, set_versioning
 from replicating import Site
 
@@ -146,6 +146,7 @@ class FromAnyStore:
         self.assertEqual(self.importer.run(status=1)["differing"], ["free"])
         self.assertEqual(listing(self.new, "locked"), before)
 
+    @unittest.skipUnless(IS_ALL, "runs with tests/run --all")
     def test_following_shows_progress_and_outlasts_outages(self: ImportCase) -> None:
         self.begin(self.new_source())
         self.old.put_object(Bucket="data", Key="slow", Body=os.urandom(8 << 20))
@@ -185,6 +186,7 @@ class UnderWrites(ImportCase):
         self.assertEqual(self.importer.run()["copied"], 0)
 
 
+@unittest.skipUnless(IS_ALL, "runs with tests/run --all")
 class UnderWritesOnPostgres(UnderWrites):
     store: postgres.Cluster
 

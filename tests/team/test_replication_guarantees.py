@@ -9,6 +9,7 @@ import shlex
 import shutil
 import subprocess
 import time
+import unittest
 from datetime import UTC, datetime, timedelta
 
 import urllib3
@@ -106,6 +107,7 @@ class Pair(Sites):
 
 
 class ToAnyStore:
+    @unittest.skipUnless(IS_ALL, "runs with tests/run --all")
     def test_the_target_is_down_for_half_of_the_writes(self: Pair) -> None:
         # Whether the source and the target have versioning.
         combinations = itertools.product([True, False], repeat=2) if IS_ALL else [(True, True), (False, True)]
@@ -236,6 +238,7 @@ class ToAStoreWithUsers(ToAnyStore):
         self.assertEqual(code_of(client(self.far.url, key).put_bucket_versioning, **suspend), "AccessDenied")
         self.assertEqual([one["body"] for one in history(self.far, self.bucket)], [b"second", b"first"])
 
+    @unittest.skipUnless(IS_ALL, "runs with tests/run --all")
     def test_after_the_way_home_only_new_changes_are_sent(self: Pair) -> None:
         self.here, self.bucket = self.new_store(), "photos"
         self.s3, folder = self.here.s3, key_file(self.limited_key()).parent
@@ -316,6 +319,7 @@ class NewerAtTheFarSite(Pair):
         self.replicate("list", "--wait", status=1)
         self.assert_kept(b"new", b"new")
 
+    @unittest.skipUnless(IS_ALL, "runs with tests/run --all")
     def test_a_store_that_is_reset_to_a_snapshot_replaces_nothing(self) -> None:
         self.far.s3.put_bucket_versioning(Bucket=self.bucket, VersioningConfiguration={"Status": "Enabled"})
         disk, snapshot = self.here.folder / "disk", self.here.folder / "snapshot"
