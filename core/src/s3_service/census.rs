@@ -163,11 +163,13 @@ impl Service {
         censuses.sort_by_key(|(census, _)| census.next_turn);
 
         let deadline = self.host.now() + BUDGET;
+        let mut can_list = true;
         for (census, id) in &mut censuses {
             let now = self.host.now();
             census.is_due |= sizes.get(&id.bucket).is_some_and(|size| census.is_outdated(size, now, max_age));
-            if census.is_due && now < deadline {
-                self.continue_census(&id.bucket, census, deadline).await?;
+            if census.is_due && can_list && now < deadline {
+                // A stale catalog refuses listings, but knows its sizes. The census stays due, so the result is an estimate.
+                can_list = self.continue_census(&id.bucket, census, deadline).await.is_ok();
             }
         }
         // The other buckets are empty, or were deleted meanwhile.
