@@ -16,7 +16,8 @@ from stored_cluster import MIB, OPERATOR_KEYS, SECRETS, Cluster, content, recove
 SCRIPTS = Path(__file__).parents[2] / "runtime-smol/src/catalog/postgres/schema"
 
 program, folder, port_base, database, log = sys.argv[1:]
-cluster = Cluster(program, Path(folder), int(port_base), database)
+# Encrypted copies would not share their data.
+cluster = Cluster(program, Path(folder), int(port_base), database, options=["--no-auto-encryption"])
 (cluster.folder / "encryption.key").touch(0o600)
 (cluster.folder / "encryption.key").write_text(OPERATOR_KEYS[0] + "\n")
 s3 = boto3.client(
