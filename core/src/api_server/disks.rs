@@ -95,7 +95,7 @@ impl ApiServer {
         self
     }
 
-    /// Whether the server [serves an old state](Self::serving_old_state), of which nothing may be sent to other systems.
+    /// Whether the server [serves an old state](Self::serving_old_state). It must then send no events or replicas.
     #[must_use]
     pub fn serves_old_state(&self) -> bool {
         self.own_disks.as_ref().is_some_and(|disks| disks.serves_old_state)

@@ -82,7 +82,7 @@ impl Replica {
         if changes.get("access_key").is_some() {
             settings["token"] = Value::Null;
         }
-        // Whoever turns deletions off means those of versions too.
+        // Turning deletions off also covers the deletions of versions.
         if changes["deletes"] == false {
             settings["removes_versions"] = false.into();
         }

@@ -93,7 +93,7 @@ impl Session {
     /// # Errors
     /// If the time is over, or no proof came with the session.
     pub fn check(&self, now: WallTime, cookies: &[u8]) -> Result<(), SessionError> {
-        // Whoever has the secret can make up a session with any end, and its logout would be stored until then.
+        // A client with the secret can make up a session with any expiry, and its logout would be stored until then.
         if now >= self.ends || self.ends > now + LASTS + MAX_CLOCK_SKEW {
             return Err(SessionError::Ended);
         }

@@ -60,7 +60,7 @@ pub(super) fn purge(catalog: &dyn Catalog, args: &PurgeArgs, output: Output) -> 
     }
     let count = |is_selected: &dyn Fn(&str) -> bool| count_kept(catalog, &histories, until, is_selected, output);
     let selected = count(&|key| key.starts_with(prefix))?;
-    // Whoever must erase an object permanently must not take an empty folder for a success.
+    // A user who has named an object must not take the purge of an empty folder for its erasure.
     let typed = &args.path.typed.key;
     if selected.versions == 0 && args.path.is_taken_for_folder() && count(&|key| key == typed)?.versions > 0 {
         return Err(Failure::Usage(format!(

@@ -1,6 +1,6 @@
 //! Refuses a name without `s3://` in a store with buckets, and shows the corrected command.
 //!
-//! Whoever types `photos/a.jpg` there means the bucket `photos`. Only a store without a catalog has objects outside of buckets.
+//! A user who types `photos/a.jpg` means the bucket `photos`. Only a store without a catalog has objects outside of buckets.
 
 use std::ffi::{OsStr, OsString};
 

@@ -115,7 +115,7 @@ fn subdirectories(dir: &Path) -> BTreeMap<PathBuf, FileNames> {
     subdirs
 }
 
-/// The first pair of which a file may exist. A broken link or an unreadable directory must not silently turn TLS off.
+/// The first pair with a file that may exist. A broken link or an unreadable directory must not silently turn TLS off.
 fn names_in(dir: &Path) -> Option<FileNames> {
     let is_absent = |name| fs::symlink_metadata(dir.join(name)).is_err_and(|error| error.kind() == ErrorKind::NotFound);
     KNOWN_NAMES.into_iter().find(|names| !is_absent(names.certificate) || !is_absent(names.key))

@@ -15,7 +15,7 @@ use crate::server::{assert_holds, assert_says, await_copies, fill, filled_with, 
 
 const READ_ONLY: &str = "--read-only-without-missing-disks";
 
-/// A stopped store on two disks, both of which have the catalog and all objects.
+/// A stopped store on two disks. Each has the catalog and all objects.
 fn stopped() -> OneMachine {
     let mut store = filled_with(2, &["--catalog-copies", "2"]);
     await_members(&store, 2);
