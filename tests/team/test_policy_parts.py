@@ -8,8 +8,7 @@ from pathlib import Path
 from urllib.parse import parse_qsl, urlsplit
 
 from callers import ROLE, account, apply, assume, boto, fill, is_allowed, key_in, may, password, send, session_of, unsigned
-from harness import ROOT, Store, code_of, policy, until
-from mc import Mc
+from harness import ROOT, Store, code_of, policy, signed, until
 from mock_provider import Provider, encoded, web_identity
 from postgres import Cluster, database
 
@@ -188,9 +187,11 @@ class OnSqlite(unittest.TestCase):
 
         apply(self.store, policies=[{"name": "typo", "document": action}], buckets=[{"name": "typos", "settings": {"policy": of_bucket}}])
         self.assertTrue(may(self.url, self.store.user("typist", "typo"), "GET", "data/a"))
-        mc = Mc(self.url)
-        for words in [("admin", "policy", "create", "s", "by-mc", mc.file("a", version)), ("anonymous", "set", "download", "s/typos/public")]:
-            self.assertEqual(mc.run(*words).returncode, 0, words)
+        as_mc = f"{self.url}/minio/admin/v3/add-canned-policy?name=by-mc"
+        self.assertEqual(signed("PUT", as_mc, ROOT, json.dumps(version).encode()).status, 200)
+        # `mc anonymous set` adds a statement to the stored policy, and sends the typo back.
+        added = policy(("Allow", "s3:GetObject", "typos/public*"))["Statement"][0] | {"Principal": "*"}
+        self.store.s3.put_bucket_policy(Bucket="typos", Policy=json.dumps(of_bucket | {"Statement": [*of_bucket["Statement"], added]}))
         until("the status names all three", lambda: len(findings()) == 3, 120)
         self.assertRegex("\n".join(findings()), '(?s)^warning: The policy typo .*"admin:DeleteUsr".*notice: The policy by-mc .*notice: .*bucket typos')
 
