@@ -45,6 +45,13 @@ const CHALLENGE: &str = "Basic realm=\"Lode\", charset=\"UTF-8\"";
 /// Browsers do not know this one, so they leave the question for the key to the console.
 const CHALLENGE_OF_CONSOLE: &str = "Session realm=\"Lode\"";
 
+/// What the server was started with. The flags are those of [`Auth`].
+pub(super) struct AuthOptions {
+    pub(super) root: Option<RootKey>,
+    pub(super) is_key_required: bool,
+    pub(super) is_local_only: bool,
+}
+
 /// Who may use the plain interface of one API server.
 pub(super) struct Auth {
     engine: Arc<Engine<Node>>,
@@ -95,14 +102,8 @@ impl Admitted {
 }
 
 impl Auth {
-    /// `root` is the key that the server was started with. `is_key_required` makes it require a key whatever the catalog
-    /// says.
-    pub(super) fn new(
-        engine: Arc<Engine<Node>>,
-        root: Option<RootKey>,
-        is_key_required: bool,
-        is_local_only: bool,
-    ) -> Self {
+    pub(super) fn new(engine: Arc<Engine<Node>>, options: AuthOptions) -> Self {
+        let AuthOptions { root, is_key_required, is_local_only } = options;
         let mut settings = Settings::default();
         settings.root = root.map(RootKey::into_key);
         settings.is_key_required = is_key_required;

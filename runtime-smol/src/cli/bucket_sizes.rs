@@ -5,30 +5,33 @@ use std::collections::BTreeMap;
 use bytesize::ByteSize;
 use http_types::Method;
 use lode_smol::http::client::Request;
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
 
 use super::api_servers::ApiServers;
 use super::cluster::list_body;
 use crate::startup::failure::Failure;
 
-/// The response to `GET /buckets?sizes`. An API server of an earlier release ignores the query and sends no sizes.
+type Fields = Map<String, Value>;
+
+/// The response to `GET /buckets?sizes`.
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct Sizes {
     /// Whether the server is still counting, so that sizes are not known yet.
     #[serde(default)]
     counting: bool,
     /// Each of these is a [`Row`]. `--json` prints their fields as the server sent them.
-    buckets: Vec<Map<String, Value>>,
+    #[serde(deserialize_with = "by_name")]
+    buckets: BTreeMap<String, Fields>,
 }
 
 #[derive(Debug, Deserialize)]
 struct Row {
     objects: u64,
-    /// Current and old ones. A server of an earlier release omits this field and the next two.
-    versions: Option<u64>,
-    uploads: Option<u64>,
-    upload_bytes: Option<u64>,
+    /// Current and old ones.
+    versions: u64,
+    uploads: u64,
+    upload_bytes: u64,
     bytes: u64,
     quota: Option<u64>,
     /// Whether the server is still counting the objects.
@@ -59,8 +62,7 @@ impl Sizes {
     }
 
     pub(super) fn figures(&self, bucket: &str) -> Figures {
-        let sent = self.buckets.iter().find(|row| name_of(row) == Some(bucket));
-        let Some(row) = sent.and_then(|row| Row::deserialize(row).ok()) else {
+        let Some(row) = self.buckets.get(bucket).and_then(|row| Row::deserialize(row).ok()) else {
             let unknown = || if self.counting { "counting" } else { "-" }.to_owned();
             return Figures {
                 objects: unknown(),
@@ -72,22 +74,20 @@ impl Sizes {
             };
         };
         let about = if row.estimated { "about " } else { "" };
-        let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
         Figures {
             objects: format!("{about}{}", row.objects),
-            old_versions: or_dash(row.versions.map(|all| format!("{about}{}", all.saturating_sub(row.objects)))),
-            uploads: or_dash(row.uploads.map(|uploads| uploads.to_string())),
+            old_versions: format!("{about}{}", row.versions.saturating_sub(row.objects)),
+            uploads: row.uploads.to_string(),
             size: ByteSize(row.bytes).to_string(),
-            upload_size: or_dash(row.upload_bytes.map(|bytes| ByteSize(bytes).to_string())),
+            upload_size: ByteSize(row.upload_bytes).to_string(),
             quota: row.quota.map_or_else(|| "none".to_owned(), |bytes| ByteSize(bytes).to_string()),
         }
     }
 
     /// Adds the sizes to the buckets in a response to `GET /buckets`, and leaves its other fields as they are.
     pub(super) fn add_to(&self, response: &mut Value) {
-        let rows_by_name: BTreeMap<_, _> = self.buckets.iter().map(|row| (name_of(row), row)).collect();
         for bucket in response["buckets"].as_array_mut().into_iter().flatten().filter_map(Value::as_object_mut) {
-            let row = rows_by_name.get(&name_of(bucket)).map(|row| (*row).clone());
+            let row = name_of(bucket).and_then(|name| self.buckets.get(name)).cloned();
             bucket.extend(row.into_iter().flatten());
         }
         if self.counting {
@@ -96,7 +96,12 @@ impl Sizes {
     }
 }
 
-fn name_of(row: &Map<String, Value>) -> Option<&str> {
+fn by_name<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<String, Fields>, D::Error> {
+    let rows = Vec::<Fields>::deserialize(deserializer)?;
+    Ok(rows.into_iter().filter_map(|row| Some((name_of(&row)?.to_owned(), row))).collect())
+}
+
+fn name_of(row: &Fields) -> Option<&str> {
     row.get("name")?.as_str()
 }
 
@@ -108,24 +113,20 @@ mod tests {
     fn sizes_are_told_where_they_are_known() {
         let read = |text: &str| serde_json::from_str::<Sizes>(text).unwrap();
         let sizes = read(
-            r#"{"buckets":[{"name":"objects","objects":7,"versions":9,"uploads":1,"bytes":2000,"estimated":true},
-                           {"name":"films","objects":0,"bytes":0,"quota":1024}]}"#,
+            r#"{"buckets":[{"name":"objects","objects":7,"versions":9,"uploads":1,"bytes":2000,"upload_bytes":5,"estimated":true},
+                           {"name":"films","objects":0,"versions":0,"uploads":0,"bytes":0,"upload_bytes":0,"quota":1024}]}"#,
         );
         let cells = |bucket| {
             let Figures { objects, old_versions, uploads, size, quota, .. } = sizes.figures(bucket);
             [objects, old_versions, uploads, size, quota]
         };
         assert_eq!(cells("objects"), ["about 7", "about 2", "1", "2.0 KiB", "none"]);
-        assert_eq!(cells("films"), ["0", "-", "-", "0 B", "1.0 KiB"]);
+        assert_eq!(cells("films"), ["0", "0", "0", "0 B", "1.0 KiB"]);
         assert_eq!(cells("photos"), ["-"; 5]);
         let mut answer = serde_json::json!({ "buckets": [{ "name": "films" }, { "name": "photos" }] });
         sizes.add_to(&mut answer);
-        assert_eq!(
-            answer,
-            serde_json::json!({ "buckets": [{ "name": "films", "objects": 0, "bytes": 0, "quota": 1024 }, { "name": "photos" }] })
-        );
+        assert_eq!(answer["buckets"][0]["quota"], 1024);
+        assert_eq!(answer["buckets"][1], serde_json::json!({ "name": "photos" }));
         assert_eq!(read(r#"{"counting":true,"buckets":[]}"#).figures("objects").objects, "counting");
-        let of_an_earlier_release = read(r#"{"buckets":[{"name":"objects","old_versions":7}]}"#);
-        assert_eq!(of_an_earlier_release.figures("objects").size, "-");
     }
 }

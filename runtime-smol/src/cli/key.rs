@@ -41,8 +41,7 @@ struct Row {
     name: String,
     enabled: bool,
     rights: String,
-    /// Servers of earlier releases omit it.
-    level: Option<Level>,
+    level: Level,
     buckets: Vec<String>,
     prefixes: Vec<String>,
     /// This is `only` for a key that can read nothing but metrics. Servers of earlier releases omit it.
@@ -347,7 +346,7 @@ fn key_table(keys: &Keys) -> String {
         if metrics.as_deref() == Some("only") {
             table.row(printable_row([id, name, "metrics", "", "", state]));
         } else {
-            let rights = describe_rights(rights, *level);
+            let rights = describe_rights(rights, Some(*level));
             table.row(printable_row([id, name, &rights, &join_or_all(buckets), &join_or_all(prefixes), state]));
         }
     }
@@ -365,7 +364,7 @@ mod tests {
     #[test]
     fn keys_are_listed_with_what_they_may_do() {
         let body = r#"{"keys":[
-            {"id":"LODEA","name":"web\n","enabled":true,"rights":"read-only","buckets":["films","photos"],"prefixes":["a/"],"created":""},
+            {"id":"LODEA","name":"web\n","enabled":true,"rights":"read-only","level":"objects","buckets":["films","photos"],"prefixes":["a/"],"created":""},
             {"id":"LODEB","name":"","enabled":false,"rights":"read-write","level":"admin","buckets":[],"prefixes":[],"created":""}]}"#;
         let expected = "\
 ID     NAME   RIGHTS     BUCKETS       PREFIXES

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use rustix::process::{Pid, getpid, getppid};
 
+use crate::startup::name::quote_for_shell;
 use crate::startup::root_key;
 
 /// Whether a secret may be printed. A file, a pipe or systemd's journal keeps what it gets, and others may read it there.
@@ -21,14 +22,5 @@ pub(super) fn is_main_process_of_container() -> bool {
 /// Returns a word that a shell expands to the secret in this root key file.
 pub(super) fn secret_in_file(file: &Path) -> String {
     let [_, secret_variable] = root_key::LINES;
-    format!("\"$(. {}; echo \"${secret_variable}\")\"", shell_quote(&file.to_string_lossy()))
-}
-
-/// Quotes the text if a shell would not read it literally.
-pub(super) fn shell_quote(text: &str) -> String {
-    if text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-:".contains(&byte)) {
-        text.to_owned()
-    } else {
-        format!("'{}'", text.replace('\'', r"'\''"))
-    }
+    format!("\"$(. {}; echo \"${secret_variable}\")\"", quote_for_shell(&file.to_string_lossy()))
 }

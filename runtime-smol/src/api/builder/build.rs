@@ -12,7 +12,7 @@ use lode_core::redundancy::erasure::MAX_SHARDS;
 use lode_core::s3_service::State;
 
 use super::ApiServerBuilder;
-use crate::api::auth::Auth;
+use crate::api::auth::{Auth, AuthOptions};
 use crate::api::awaiting::Samples;
 use crate::api::bucket_figures::BucketFigures;
 use crate::api::buffered::{self, BufferMemory};
@@ -144,7 +144,8 @@ impl ApiServerBuilder {
             weak_engine.upgrade()?.driver.look(|machine, _| machine.expected_owner(server))
         });
 
-        let auth = Arc::new(Auth::new(Arc::clone(&engine), root.clone(), is_key_required, self.is_local_only));
+        let options = AuthOptions { root: root.clone(), is_key_required, is_local_only: self.is_local_only };
+        let auth = Arc::new(Auth::new(Arc::clone(&engine), options));
         let unlisted = if listeners.s3.is_none() { unlisted_endpoint(listeners.address, root) } else { None };
         Ok(ApiServer {
             engine,

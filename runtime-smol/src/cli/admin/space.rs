@@ -22,7 +22,6 @@ struct Page {
     /// How many versions the whole bucket has, if the server says so.
     bucket_versions: Option<u64>,
     counts_kept: bool,
-    #[serde(default)]
     counts_uploads: bool,
     next: Option<String>,
 }
@@ -41,10 +40,7 @@ struct Sizes {
     bytes: u64,
     old_versions: u64,
     old_bytes: u64,
-    /// A server of an earlier release omits this field and the next.
-    #[serde(default)]
     uploads: u64,
-    #[serde(default)]
     upload_bytes: u64,
     kept_versions: u64,
     kept_bytes: u64,

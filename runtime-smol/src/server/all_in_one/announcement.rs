@@ -20,8 +20,9 @@ use super::settings::Settings;
 use super::start::Started;
 use super::store::Store;
 use super::systemd;
-use crate::server::exports::{is_main_process_of_container, may_print_secrets, secret_in_file, shell_quote};
+use crate::server::exports::{is_main_process_of_container, may_print_secrets, secret_in_file};
 use crate::startup::args::ServerArgs;
+use crate::startup::name::quote_for_shell;
 use crate::startup::output::print;
 use crate::startup::progress::{counted, size};
 
@@ -164,7 +165,7 @@ impl Facts<'_> {
 
     /// The lines that give a new root key, which is stored in `file`, to the clients in another terminal.
     fn export_lines(&self, file: &Path) -> String {
-        let path = shell_quote(&file.to_string_lossy());
+        let path = quote_for_shell(&file.to_string_lossy());
         let mut text = String::from("\n");
         if self.secret.is_some() {
             text += "The secret key is shown only once. ";
@@ -175,11 +176,11 @@ impl Facts<'_> {
         } else {
             text += "The secret key is in that file. ";
         }
-        let s3_url = shell_quote(&self.api.url());
-        let console_url = shell_quote(&self.console.url());
+        let s3_url = quote_for_shell(&self.api.url());
+        let console_url = quote_for_shell(&self.console.url());
         let region = &self.region;
         let id = self.root.key.access_key();
-        let secret = self.secret.map_or_else(|| secret_in_file(file), shell_quote);
+        let secret = self.secret.map_or_else(|| secret_in_file(file), quote_for_shell);
         text += &format!(
             "For S3 clients and the `lode` commands:\n\n  \
              export AWS_ENDPOINT_URL={s3_url} AWS_DEFAULT_REGION={region}\n  \

@@ -8,9 +8,9 @@ use lode_smol::catalog::root_key::RootKey;
 
 use super::folder::{ROOT_KEY, cannot_write, write_failed};
 use super::store::Store;
-use crate::server::exports::shell_quote;
 use crate::startup::cluster_key::no_random_bytes;
 use crate::startup::failure::Failure;
+use crate::startup::name::quote_for_shell;
 use crate::startup::root_key;
 
 /// A root key from the operator.
@@ -93,7 +93,7 @@ pub(super) fn choose_and_save(store: &mut Store, given: Option<GivenRootKey>) ->
 
 fn key_file_text(key: &RootKey) -> String {
     let [id_variable, secret_variable] = root_key::LINES;
-    let id = shell_quote(key.access_key());
-    let secret = shell_quote(key.secret().expose());
+    let id = quote_for_shell(key.access_key());
+    let secret = quote_for_shell(key.secret().expose());
     format!("{id_variable}={id}\n{secret_variable}={secret}\n")
 }

@@ -16,10 +16,11 @@ use lode_smol::catalog::root_key::RootKey;
 use lode_smol::tls::{ServerTls, TlsFiles, TlsMode};
 
 use super::layout::Layout;
-use crate::server::exports::{may_print_secrets, secret_in_file, shell_quote};
+use crate::server::exports::{may_print_secrets, secret_in_file};
 use crate::server::shared::website_endpoint;
 use crate::startup::args::DevArgs;
 use crate::startup::failure::Failure;
+use crate::startup::name::quote_for_shell;
 use crate::startup::root_key;
 
 /// This file in the cluster's directory keeps the root key.
@@ -160,7 +161,7 @@ impl S3 {
         if let Some(api) = self.first_api {
             let _written = write!(text, "With the `lode` commands:\n  export LODE_SERVER={api}");
             if let Some(file) = &self.key_file {
-                let _written = write!(text, " LODE_KEY_FILE={}", shell_quote(&file.to_string_lossy()));
+                let _written = write!(text, " LODE_KEY_FILE={}", quote_for_shell(&file.to_string_lossy()));
             }
             text += "\n\n";
         }
@@ -177,7 +178,7 @@ impl S3 {
             None => Secret { description: format!("in {variable}"), shell_word: format!("\"${variable}\"") },
             Some(_) if may_print_secrets() => {
                 let secret = self.key.secret().expose();
-                Secret { description: secret.to_owned(), shell_word: shell_quote(secret) }
+                Secret { description: secret.to_owned(), shell_word: quote_for_shell(secret) }
             }
             Some(file) => Secret { description: format!("in {}", file.display()), shell_word: secret_in_file(file) },
         }

@@ -45,9 +45,9 @@ pub(crate) enum KeyAction {
     Delete(OneKeyArgs),
     /// Show or set whether the HTTP API requires an access key
     ///
-    /// This is for `lode api` and `lode dev`: `lode server` always requires an access key.
+    /// This is for `lode dev`, and for `lode api` with --allow-unauthenticated. Other servers always require an access key.
     ///
-    /// While this is off (the default), anyone who can reach an API server can read, write and delete all objects, and create
+    /// While this is off (the default), anyone who can reach such a server can read, write and delete all objects, and create
     /// access keys. The setting applies to all API servers. To turn it on, you need the root key or one created with --admin,
     /// so that you cannot lock yourself out.
     Require(RequireKeyArgs),

@@ -78,7 +78,7 @@ fn a_streamed_answer_of_unknown_length_goes_in_chunks_or_until_the_close() {
     client.send(GET);
     assert_eq!(client.answer().body, "0123456789");
     let old = server.raw(b"GET / HTTP/1.0\r\n\r\n");
-    assert!(!old.contains("transfer-encoding") && !old.contains("content-length"), "{old}");
+    assert!(!old.contains("Transfer-Encoding") && !old.contains("Content-Length"), "{old}");
     assert!(old.contains("Connection: close\r\n") && old.ends_with("\r\n\r\n0123456789"), "{old}");
 }
 
@@ -111,7 +111,7 @@ fn statuses_without_a_body_have_none_and_no_length() {
             client.send(format!("GET {target} HTTP/1.1\r\nHost: h\r\n\r\n").as_bytes());
             let head = client.until(b"\r\n\r\n");
             assert!(head.starts_with(&format!("HTTP/1.1 {} ", u16::from(status))), "{head}");
-            assert!(!head.contains("content-length") && !head.contains("transfer-encoding"), "{head}");
+            assert!(!head.contains("Content-Length") && !head.contains("Transfer-Encoding"), "{head}");
         }
     }
 }
