@@ -7,6 +7,7 @@ pub(crate) mod cluster_key;
 pub(crate) mod container;
 pub(crate) mod declared_file;
 pub(crate) mod directory_pattern;
+pub(crate) mod duration;
 pub(crate) mod encryption_key;
 pub(crate) mod environment;
 pub(crate) mod exit;

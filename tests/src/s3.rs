@@ -1,9 +1,11 @@
 //! A small S3 client that signs with Signature Version 4. It shares no code with Lode, and needs no other program.
 
 use std::net::SocketAddr;
-use std::time::SystemTime;
+use std::time::UNIX_EPOCH;
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
+use lode_core::base::time::WallTime;
+use lode_core::s3::timestamp::Timestamp;
 use sha2::Sha256;
 
 use crate::base::content::{hex, sha256_hex};
@@ -58,7 +60,8 @@ impl Client {
     /// # Errors
     /// See [`Failure`].
     pub fn try_send(&self, request: &Request<'_>) -> Result<Reply, Failure> {
-        let time = humantime::format_rfc3339_seconds(SystemTime::now()).to_string().replace(['-', ':'], "");
+        let now = WallTime::EPOCH + UNIX_EPOCH.elapsed().unwrap_or_default();
+        let time = Timestamp(now).without_fraction().replace(['-', ':'], "");
         let body_hash = sha256_hex(request.body);
         let authorization = self.authorization(request, &time, &body_hash);
         let mut headers = request.headers.to_vec();

@@ -1,7 +1,7 @@
 //! Times and lengths of time, as the calls and commands of undo write them.
 
 use alloc::format;
-use alloc::string::ToString as _;
+use alloc::string::{String, ToString as _};
 use core::fmt;
 use core::str::FromStr;
 use core::time::Duration;
@@ -13,6 +13,14 @@ use crate::http::conditions::date::number;
 /// A time of RFC 3339, from 1970 on. It is written in UTC with milliseconds, and read with any offset and fraction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timestamp(pub WallTime);
+
+impl Timestamp {
+    /// Writes the time in whole seconds: `2027-01-05T09:00:00Z`.
+    #[must_use]
+    pub fn without_fraction(self) -> String {
+        format!("{:.19}Z", XmlTime(self.0).to_string())
+    }
+}
 
 impl fmt::Display for Timestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -79,6 +87,11 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn a_fraction_is_dropped_and_not_rounded() {
+        assert_eq!(Timestamp(WallTime::from_millis(59_999)).without_fraction(), "1970-01-01T00:00:59Z");
+    }
 
     #[test]
     fn offsets_and_fractions_count() {

@@ -14,8 +14,7 @@ use lode_core::routes::keys::{KeyChange, KeyResource, KeyResourceError, escaped_
 use serde::Serialize;
 
 use super::node::Node;
-use super::replies::reply_of_catalog;
-use super::replies::{reply_of, told};
+use super::replies::{reply_of, reply_of_catalog, timestamp};
 use super::versions::ask;
 use crate::http::server::Exchange;
 use crate::node::engine::Engine;
@@ -130,7 +129,7 @@ impl<'a> KeyRow<'a> {
             buckets: key.access.buckets.iter().map(lode_core::object::Bucket::as_str).collect(),
             prefixes: key.access.prefixes.iter().map(lode_core::object::Key::as_str).collect(),
             metrics: if key.is_metrics_only() { Some("only") } else { limited_scope },
-            created: humantime::format_rfc3339_seconds(told(key.created)).to_string(),
+            created: timestamp(key.created).without_fraction(),
         }
     }
 }

@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Once;
 
 use lode_core::base::address::ServerAddress;
-use lode_core::base::time::WallTime;
 use lode_core::s3::signature::Signer;
 use lode_smol::api::s3::REGION;
 use lode_smol::catalog::root_key::RootKey;
@@ -15,6 +14,7 @@ use lode_smol::http::client::Request;
 use super::{foreign_key, profile};
 use crate::startup::args::ClusterArgs;
 use crate::startup::failure::Failure;
+use crate::startup::local_time::now;
 use crate::startup::output::remark;
 use crate::startup::root_key::CLIENT_LINES;
 use crate::startup::{root_key, secret_file};
@@ -217,10 +217,6 @@ fn read_profile(file: &Path, profile: &str) -> Result<RootKey, Failure> {
     let text = secret_file::read(file).map_err(unreadable)?;
     let missing = || Err(Failure::Usage(format!("{} has no profile {profile}", file.display())));
     foreign_key::own_key_in(&text, file, Some(profile)).unwrap_or_else(missing)
-}
-
-pub(super) fn now() -> WallTime {
-    WallTime::EPOCH + std::time::UNIX_EPOCH.elapsed().unwrap_or_default()
 }
 
 #[cfg(test)]

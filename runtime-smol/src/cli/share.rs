@@ -1,10 +1,10 @@
 //! `lode share`: prints a presigned URL for an object.
 
-use std::time::{Duration, SystemTime};
-
 use http_types::Method;
 use lode_core::auth::access_key::{Access, AccessKey, AnyKeyId};
+use lode_core::base::time::WallTime;
 use lode_core::routes::console::{LinkError, LinkRequest, S3Url as S3Address};
+use lode_core::s3::timestamp::Timestamp;
 use lode_smol::api::s3::REGION;
 use lode_smol::http::client::Request;
 use serde::{Deserialize, Serialize};
@@ -17,6 +17,7 @@ use super::folder::Folder;
 use super::object::{bare_name, s3_target};
 use crate::startup::args::ShareArgs;
 use crate::startup::failure::Failure;
+use crate::startup::local_time;
 use crate::startup::name::escape_for_query;
 use crate::startup::output::{Output, remark, to_json};
 use crate::startup::s3_url::S3Url;
@@ -69,10 +70,11 @@ pub(super) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
     let AnyKeyId(id) = signer.access_key().parse().map_err(|error| invalid(&error))?;
     let signer =
         AccessKey::new(id, signer.secret().clone(), String::new(), Access::FULL).map_err(|error| invalid(&error))?;
-    let url = link.sign(&signer, &address, REGION, client_key::now());
-    let wanted_end = SystemTime::now() + *args.expires;
+    let now = local_time::now();
+    let url = link.sign(&signer, &address, REGION, now);
+    let wanted_end = now + *args.expires;
     let earlier_end = caller.expiry().filter(|of_key| *of_key < wanted_end);
-    let expires = humantime::format_rfc3339_seconds(earlier_end.unwrap_or(wanted_end)).to_string();
+    let expires = Timestamp(earlier_end.unwrap_or(wanted_end)).without_fraction();
     let report = Report { url, expires };
     output.answer(&format!("{}\n", report.url), &to_json(&report))?;
     if output.shows_progress() {
@@ -98,7 +100,7 @@ impl Caller {
         self.s3_url.parse().map_err(missing)
     }
 
-    fn expiry(&self) -> Option<SystemTime> {
-        SystemTime::UNIX_EPOCH.checked_add(Duration::from_millis(self.expires_ms?))
+    fn expiry(&self) -> Option<WallTime> {
+        self.expires_ms.map(WallTime::from_millis)
     }
 }

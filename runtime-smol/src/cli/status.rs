@@ -14,7 +14,6 @@ mod totals;
 mod upkeep;
 
 use std::io;
-use std::time::Duration;
 
 use http_types::Method;
 use lode_smol::http::client::Request;
@@ -30,6 +29,7 @@ use super::admin::windows::Windows;
 use super::api_servers::ApiServers;
 use super::cluster::{parse_json, refusal};
 use crate::startup::args::StatusArgs;
+use crate::startup::duration::HumanDuration;
 use crate::startup::failure::Failure;
 use crate::startup::output::{Output, colours, print};
 use crate::startup::progress::counted;
@@ -248,7 +248,7 @@ fn duration(ms: u64) -> String {
     if ms < 60_000 {
         return format!("{}.{} s", ms / 1000, ms % 1000 / 100);
     }
-    let all_units = humantime::format_duration(Duration::from_secs(ms / 1000)).to_string();
+    let all_units = HumanDuration::from_secs(ms / 1000).to_string();
     all_units.split(' ').take(2).collect::<Vec<_>>().join(" ")
 }
 
@@ -263,7 +263,7 @@ mod tests {
     #[test]
     fn durations_have_at_most_two_units() {
         for (ms, expected) in
-            [(0, "0.0 s"), (59_999, "59.9 s"), (60_000, "1m"), (3_725_000, "1h 2m"), (90_061_000, "1day 1h")]
+            [(0, "0.0 s"), (59_999, "59.9 s"), (60_000, "1m"), (3_725_000, "1h 2m"), (90_061_000, "1d 1h")]
         {
             assert_eq!(duration(ms), expected);
         }

@@ -12,10 +12,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender, SyncSender, TrySendError};
 use std::thread;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
+use lode_core::s3::timestamp::Timestamp;
 use serde::Serialize;
 
+use crate::base::clock::time_of_day;
 use crate::http::server::{Answered, NamedObject, Noted, Outcome};
 
 /// The most lines that wait for the disk.
@@ -161,7 +163,7 @@ impl AuditLog {
             None => (None, None),
         };
         let line = Line {
-            time: humantime::format_rfc3339_millis(SystemTime::now()).to_string(),
+            time: Timestamp(time_of_day()).to_string(),
             interface,
             request: noted.and_then(Noted::request_id),
             method: answered.method.as_ref().map_or("", AsRef::as_ref),

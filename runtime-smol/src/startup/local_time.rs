@@ -1,25 +1,32 @@
 //! Times as people type and read them, in the zone of this machine.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use lode_core::base::time::WallTime;
 use lode_core::s3::timestamp::Timestamp;
 use tz::TimeZone;
 
+use super::duration::HumanDuration;
+
 const FORMS: &str = "write a time such as 2027-01-05T09:00:00Z, '2027-01-05 09:00' or 09:00 in local time, or '2h ago'";
 const DAY_MILLIS: i64 = 86_400_000;
+
+/// Reads this machine's clock.
+pub(crate) fn now() -> WallTime {
+    WallTime::EPOCH + UNIX_EPOCH.elapsed().unwrap_or_default()
+}
 
 /// Reads a time of RFC 3339, a local one, `now`, or a length and `ago`.
 ///
 /// # Errors
 /// What to write instead.
 pub(crate) fn read(text: &str) -> Result<WallTime, String> {
-    read_in(text.trim(), WallTime::EPOCH + UNIX_EPOCH.elapsed().unwrap_or_default(), zone().as_ref())
+    read_in(text.trim(), now(), zone().as_ref())
 }
 
 /// A time in UTC and in local time, and how long before `now` it is.
 pub(crate) fn told(time: WallTime, now: WallTime) -> String {
-    let ago = humantime::format_duration(Duration::from_secs(now.as_millis().saturating_sub(time.as_millis()) / 1000));
+    let ago = HumanDuration::from_secs(now.as_millis().saturating_sub(time.as_millis()) / 1000);
     let local = zone().map(|zone| format!("{:.19} local time, ", on_the_clock(time, &zone).replace('T', " ")));
     format!("{} ({}{ago} ago)", Timestamp(time), local.unwrap_or_default())
 }
@@ -35,7 +42,8 @@ fn zone() -> Option<TimeZone> {
 
 fn read_in(text: &str, now: WallTime, zone: Option<&TimeZone>) -> Result<WallTime, String> {
     if let Some(length) = text.strip_suffix("ago").or((text == "now").then_some("0s")) {
-        let length = WallTime::EPOCH + humantime::parse_duration(length.trim()).map_err(|_| FORMS)?;
+        let HumanDuration(length) = length.parse().map_err(|_| FORMS)?;
+        let length = WallTime::EPOCH + length;
         return Ok(shifted(now, -length.as_millis().cast_signed()));
     }
     if let Ok(Timestamp(time)) = text.parse() {

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
-use std::time::{Duration, UNIX_EPOCH};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use lode_core::catalog::settings_copy::{FoundSettings, Series};
 use lode_core::recovery::SettingsSource;
+use lode_core::s3::timestamp::Timestamp;
 
 use lode_smol::catalog::root_key::RootKey;
 use lode_smol::catalog::settings::{Settings, SettingsKey};
@@ -221,5 +221,5 @@ pub(crate) fn source_of(series: Series, Settings { keys, buckets }: &Settings) -
 }
 
 fn time_of(copy: &FoundSettings) -> String {
-    humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(copy.written.as_millis())).to_string()
+    Timestamp(copy.written).without_fraction()
 }

@@ -2,6 +2,8 @@
 
 use std::time::{Duration, SystemTime};
 
+use lode_core::base::time::WallTime;
+use lode_core::s3::timestamp::Timestamp;
 use lode_tests::base::wait;
 use lode_tests::server::OneMachine;
 
@@ -18,7 +20,7 @@ fn mark_time() -> String {
     let margin = Duration::from_millis(2);
     let mark = SystemTime::now() + margin;
     wait::until_true(wait::LIMIT, "the clock has passed the mark", || SystemTime::now() > mark + margin);
-    humantime::format_rfc3339_millis(mark).to_string()
+    Timestamp(WallTime::EPOCH + mark.duration_since(SystemTime::UNIX_EPOCH).unwrap()).to_string()
 }
 
 #[test]

@@ -11,7 +11,6 @@ use std::fmt::Display;
 use std::time::{Duration, SystemTime};
 
 use http_types::StatusCode;
-use humantime::Rfc3339Timestamp;
 use lode_core::api_server::messages::versions::{VersionHead, VersionResponse};
 use lode_core::base::time::WallTime;
 use lode_core::catalog::interface::{Answer, BucketAnswer, ListAnswer};
@@ -23,6 +22,7 @@ use lode_core::object::etag::s3::S3ETag;
 use lode_core::object::{Bucket, ContentType, Retention, Version};
 use lode_core::routes::versions::VersionsPage;
 use lode_core::s3::header_text;
+use lode_core::s3::timestamp::Timestamp;
 use serde::{Serialize, Serializer};
 
 use crate::base::clock::time_of_day;
@@ -121,7 +121,7 @@ struct ObjectRow<'a> {
     #[serde(serialize_with = "as_text")]
     etag: S3ETag,
     #[serde(serialize_with = "as_text")]
-    modified: Rfc3339Timestamp,
+    modified: Timestamp,
 }
 
 impl<'a> PageRow<'a> {
@@ -202,7 +202,7 @@ struct VersionRow {
     #[serde(skip_serializing_if = "Option::is_none")]
     hash: Option<String>,
     #[serde(serialize_with = "as_text")]
-    modified: Rfc3339Timestamp,
+    modified: Timestamp,
 }
 
 /// A page of versions, with a link to the next page if there is one.
@@ -241,12 +241,13 @@ impl VersionRow {
     }
 }
 
-fn timestamp(written: WallTime) -> Rfc3339Timestamp {
-    humantime::format_rfc3339_millis(told(written))
+/// Like [`told`], in the form of a JSON response.
+pub(crate) fn timestamp(written: WallTime) -> Timestamp {
+    Timestamp(written.min(time_of_day()))
 }
 
 /// The time to report for a version, which is at most the current time.
-pub(crate) fn told(written: WallTime) -> SystemTime {
+fn told(written: WallTime) -> SystemTime {
     SystemTime::UNIX_EPOCH + Duration::from_millis(written.min(time_of_day()).as_millis())
 }
 

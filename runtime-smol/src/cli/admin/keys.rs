@@ -2,11 +2,12 @@
 //!
 //! A service account is an access key that belongs to a user. It can have its own policy and an expiry time, or be a backup key.
 
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use http_types::Method;
 use lode_core::auth::access_key::{KeyId, Level};
 use lode_core::object::Bucket;
+use lode_core::s3::timestamp::Timestamp;
 use lode_smol::catalog::root_key::RootKey;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -16,6 +17,7 @@ use crate::cli::lenient_json::{self, or_default};
 use crate::startup::args::CreateKeyArgs;
 use crate::startup::declared_file::text_of;
 use crate::startup::failure::Failure;
+use crate::startup::local_time;
 use crate::startup::name::for_people;
 use crate::startup::output::{Output, remark};
 
@@ -262,8 +264,8 @@ impl ServiceAccount {
 }
 
 fn expiry_time(lifetime: Duration) -> Result<String, Failure> {
-    match SystemTime::now().checked_add(lifetime) {
-        Some(time) if lifetime < LIFETIME_LIMIT => Ok(humantime::format_rfc3339_seconds(time).to_string()),
-        Some(_) | None => Err(Failure::Usage("--expires is too far in the future".to_owned())),
+    if lifetime >= LIFETIME_LIMIT {
+        return Err(Failure::Usage("--expires is too far in the future".to_owned()));
     }
+    Ok(Timestamp(local_time::now() + lifetime).without_fraction())
 }

@@ -3,18 +3,21 @@
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use lode_core::replication::import::{Report, Watcher};
 use lode_core::replication::{Difference, Kind, Mode, Tally};
 use lode_core::s3::client::Error;
+use lode_core::s3::timestamp::Timestamp;
 use lode_smol::outbound::S3Transport;
 
 use super::json::{Line, ReportJson, Stage};
 use super::report::{self, MAX_EXAMPLES, Message};
 use crate::cli::confirm::confirm;
 use crate::startup::args::ImportStoreArgs;
+use crate::startup::duration::HumanDuration;
 use crate::startup::failure::Failure;
+use crate::startup::local_time;
 use crate::startup::name::for_people;
 use crate::startup::output::{Output, remark, to_json};
 use crate::startup::progress::size;
@@ -139,7 +142,7 @@ impl<'a> Watch<'a> {
         let rate = size(u64::try_from(u128::from(done.bytes) * 1000 / elapsed_millis).unwrap_or(u64::MAX));
         let time_left = match estimate_seconds_left(done, total, elapsed_millis) {
             None | Some(0) => String::new(),
-            Some(seconds) => format!(", {} left", humantime::format_duration(Duration::from_secs(seconds))),
+            Some(seconds) => format!(", {} left", HumanDuration::from_secs(seconds)),
         };
         let bytes = format!("{} of {}", size(done.bytes), size(total.bytes));
         Some(format!("{bytes}, {rate}/s{time_left}; {} of {} versions; now {bucket}", done.versions, total.versions))
@@ -249,7 +252,7 @@ impl Watcher for &Watch<'_> {
         let new_notes = round.notes.iter().filter(|note| !state.previous_round.contains(note));
         let mut text: String = new_notes.map(String::as_str).collect();
         if round.has_changes || !text.is_empty() || !state.previous_round.contains(&round.summary) {
-            text += &format!("{}  {}\n", humantime::format_rfc3339_seconds(SystemTime::now()), round.summary);
+            text += &format!("{}  {}\n", Timestamp(local_time::now()).without_fraction(), round.summary);
         }
         let mut previous_round = round.notes;
         previous_round.push(round.summary);

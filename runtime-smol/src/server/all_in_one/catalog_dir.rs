@@ -5,11 +5,12 @@
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
 
+use lode_core::s3::timestamp::Timestamp;
 use lode_smol::catalog::sqlite::{OpenError, SqliteCatalog};
 
 use super::folder::{Dir, SYSTEM, create_durably, sync_directory};
+use crate::startup::local_time;
 
 const CATALOG: &str = "catalog";
 const CATALOG_FILE: &str = "catalog/catalog.db";
@@ -215,7 +216,7 @@ impl Dir {
 
 /// Renames a directory of the catalog, and says so in the log.
 pub(super) fn set_aside(directory: &Path) -> io::Result<()> {
-    let time = humantime::format_rfc3339_millis(SystemTime::now()).to_string().replace(':', "-");
+    let time = Timestamp(local_time::now()).to_string().replace(':', "-");
     let aside = directory.with_file_name(format!("{SET_ASIDE}{time}"));
     fs::rename(directory, &aside)?;
     tracing::warn!("a catalog that is no longer used was set aside; you can remove {}", aside.display());

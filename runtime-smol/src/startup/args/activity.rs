@@ -4,6 +4,7 @@ use clap::Args;
 use lode_core::s3_service::activity::StatusFilter;
 
 use super::team::Common;
+use crate::startup::duration::HumanDuration;
 
 /// Show the requests of all servers as they finish
 ///
@@ -37,7 +38,7 @@ pub(crate) struct TraceArgs {
 
     /// Only requests that took at least this long, such as 500ms
     #[arg(long, value_name = "DURATION")]
-    pub(crate) slower: Option<humantime::Duration>,
+    pub(crate) slower: Option<HumanDuration>,
 
     #[command(flatten)]
     pub(crate) common: Common,

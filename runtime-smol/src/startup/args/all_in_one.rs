@@ -7,7 +7,6 @@ use std::str::FromStr;
 
 use bytesize::ByteSize;
 use clap::Args;
-use humantime::Duration;
 use lode_core::base::address::ServerAddress;
 use lode_core::object::Bucket;
 use lode_core::redundancy::erasure::Redundancy;
@@ -28,6 +27,7 @@ use super::server::{BoundsArgs, LogArgs, ThreadArgs, UpkeepArgs};
 use super::tls::{self, Interfaces, TlsModeArgs};
 use super::undo::DefaultUndoArgs;
 use super::values::{CatalogParser, ListenAddress, bytes, listed};
+use crate::startup::duration::HumanDuration;
 use crate::startup::exit::EXIT_STATUS_HELP;
 
 /// Run an S3 store on this machine's disks, alone or in a cluster
@@ -245,7 +245,7 @@ pub(crate) struct DiskArgs {
 
     /// How often all data is read to find corruption (a scrub); 0 for never
     #[arg(long, value_name = "DURATION", default_value = "7days")]
-    pub(crate) scrub_every: Duration,
+    pub(crate) scrub_every: HumanDuration,
 
     /// Bytes per second that a scrub may read on each disk; 0 for no limit [default: enough to finish in time]
     #[arg(long, value_name = "SIZE", value_parser = bytes)]

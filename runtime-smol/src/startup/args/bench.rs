@@ -5,10 +5,10 @@ use std::path::PathBuf;
 
 use bytesize::ByteSize;
 use clap::{Args, ValueEnum};
-use humantime::Duration;
 
 use super::client::{ClusterArgs, OutputArgs};
 use super::values::{ObjectsUrl, bytes};
+use crate::startup::duration::HumanDuration;
 use crate::startup::exit::EXIT_STATUS_HELP;
 
 /// Benchmark Lode, another S3 store, or a plain HTTP store
@@ -54,7 +54,7 @@ pub(crate) struct BenchArgs {
 
     /// Length of the measurement
     #[arg(short, long, value_name = "DURATION", default_value = "10s")]
-    pub(crate) duration: Duration,
+    pub(crate) duration: HumanDuration,
 
     /// Number of requests to measure, instead of a duration
     #[arg(short = 'n', long, value_name = "N", conflicts_with = "duration")]

@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use humantime::Duration;
 use lode_core::base::address::ServerAddress;
 use lode_core::base::time::WallTime;
 use lode_core::object::Bucket;
@@ -17,6 +16,7 @@ use super::redundancy::Setting;
 use super::tls::CommandTlsArgs;
 use super::undo::{PathArgs, window};
 use super::values::{CatalogParser, address_or_disk, server_address};
+use crate::startup::duration::HumanDuration;
 use crate::startup::exit::EXIT_STATUS_HELP;
 use crate::startup::local_time;
 use crate::startup::s3_url::bucket_named;
@@ -237,7 +237,7 @@ pub(crate) struct RecoveryArgs {
 
     /// Longest time to wait for an answer from a data server
     #[arg(long, value_name = "DURATION", default_value = "60s")]
-    pub(crate) timeout: Duration,
+    pub(crate) timeout: HumanDuration,
 
     #[command(flatten)]
     pub(crate) cluster_key: KeyFileArgs,

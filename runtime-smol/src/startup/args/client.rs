@@ -6,13 +6,13 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::Args;
-use humantime::Duration;
 use lode_core::object::ContentType;
 use lode_core::object::origin::OriginId;
 
 use super::api_address::ApiAddress;
 use super::help::COMMON_OPTIONS;
 use super::tls::CommandTlsArgs;
+use crate::startup::duration::HumanDuration;
 use crate::startup::exit::EXIT_STATUS_HELP;
 
 /// Upload a file or standard input as an object
@@ -191,7 +191,7 @@ pub(crate) struct ClusterArgs {
     /// Give up on a server after this long without progress
     #[arg(long, value_name = "DURATION", default_value = "60s")]
     #[arg(help_heading = COMMON_OPTIONS, hide_short_help = true)]
-    pub(crate) timeout: Duration,
+    pub(crate) timeout: HumanDuration,
 
     /// File with your access key [default: LODE_KEY_FILE]
     ///

@@ -6,6 +6,7 @@ use clap::Args;
 use lode_core::routes::console::S3Url;
 
 use super::team::Common;
+use crate::startup::duration::HumanDuration;
 
 /// Copy files or objects: up, down, or within the store
 ///
@@ -53,7 +54,7 @@ pub(crate) struct ShareArgs {
 
     /// How long the link works
     #[arg(long, value_name = "DURATION", default_value = "7d")]
-    pub(crate) expires: humantime::Duration,
+    pub(crate) expires: HumanDuration,
 
     /// Address at which the recipient reaches S3 [default: the one that the server reports]
     #[arg(long, value_name = "URL")]

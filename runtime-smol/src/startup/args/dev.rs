@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use humantime::Duration;
 use lode_core::object::Bucket;
 use lode_smol::api::s3::Region;
 use lode_smol::catalog::CatalogUrl;
@@ -14,6 +13,7 @@ use super::encryption_key::EncryptionKeyArgs;
 use super::proxy::ProxyArgs;
 use super::server::{ThreadArgs, TlsArgs};
 use super::values::{CatalogParser, listed};
+use crate::startup::duration::HumanDuration;
 use crate::startup::exit::EXIT_STATUS_HELP;
 use crate::startup::log::{LogFormat, LogLevel};
 
@@ -75,7 +75,7 @@ pub(crate) struct DevArgs {
 
     /// Length of a day in lifecycle rules; use 10s to test rules quickly
     #[arg(long, value_name = "DURATION", default_value = "1day")]
-    pub(crate) lifecycle_day: Duration,
+    pub(crate) lifecycle_day: HumanDuration,
 
     /// Region reported to S3 clients
     #[arg(long, value_name = "NAME", default_value_t)]

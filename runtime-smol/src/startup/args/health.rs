@@ -3,12 +3,12 @@
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use clap::Args;
-use humantime::Duration;
 use lode_core::base::address::ServerAddress;
 
 use super::all_in_one::PortAddress;
 use super::values::server_address;
 use crate::startup::container::RunningServer;
+use crate::startup::duration::HumanDuration;
 use crate::startup::failure::Failure;
 
 const OF_MINIO: &str = "MINIO_ADDRESS";
@@ -30,7 +30,7 @@ pub(crate) struct HealthArgs {
 
     /// How long to wait for a response
     #[arg(long, value_name = "TIME", default_value = "5s")]
-    pub(crate) timeout: Duration,
+    pub(crate) timeout: HumanDuration,
 }
 
 impl HealthArgs {

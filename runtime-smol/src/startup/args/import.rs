@@ -12,6 +12,7 @@ use lode_smol::tls::Trust;
 use super::team::Common;
 use super::values::bytes;
 use crate::startup::declared_file::text_of;
+use crate::startup::duration::HumanDuration;
 
 /// Import buckets, versions, settings and users from MinIO, another S3 store or a folder
 ///
@@ -131,7 +132,7 @@ pub(crate) struct ImportStoreArgs {
 
     /// Pause between the rounds of --follow; each round lists both sides
     #[arg(long, value_name = "DURATION", default_value = "10s", requires = "follow")]
-    pub(crate) interval: humantime::Duration,
+    pub(crate) interval: HumanDuration,
 
     /// Final run: enable lifecycle rules, events and quotas in each fully imported bucket
     #[arg(long)]

@@ -7,6 +7,7 @@ use lode_core::auth::access_key::{KeyId, Level, Rights};
 use lode_core::object::{Bucket, Key};
 
 use super::client::{ClusterArgs, OutputArgs};
+use crate::startup::duration::HumanDuration;
 use crate::startup::exit::EXIT_STATUS_HELP;
 
 /// Manage access keys
@@ -131,7 +132,7 @@ pub(crate) struct CreateKeyArgs {
 
     /// Lifetime of the access key, such as 90d [default: no limit]
     #[arg(long, value_name = "DURATION")]
-    pub(crate) expires: Option<humantime::Duration>,
+    pub(crate) expires: Option<HumanDuration>,
 
     /// Read the ID and secret from this file instead of generating them
     ///

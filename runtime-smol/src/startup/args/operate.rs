@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use clap::{Args, Command, FromArgMatches as _, ValueEnum};
-use humantime::Duration;
 use lode_core::base::address::{DiskId, ServerAddress};
 
 use super::api_address::ApiAddress;
@@ -12,6 +11,7 @@ use super::cluster_key::KeyFileArgs;
 use super::help::COMMON_OPTIONS;
 use super::tls::CommandTlsArgs;
 use super::values::{address_or_disk, disk_id};
+use crate::startup::duration::HumanDuration;
 use crate::startup::exit::EXIT_STATUS_HELP;
 
 /// Move all data off a disk, so that you can remove it
@@ -206,7 +206,7 @@ pub(crate) struct RouteArgs {
     /// Longest time to wait for an answer from a data server
     #[arg(long, value_name = "DURATION", default_value = "60s")]
     #[arg(help_heading = COMMON_OPTIONS, hide_short_help = true)]
-    pub(crate) timeout: Duration,
+    pub(crate) timeout: HumanDuration,
 
     #[command(flatten)]
     pub(crate) cluster_key: KeyFileArgs,

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::{Args, ValueEnum};
-use humantime::Duration;
 use lode_core::base::address::ServerAddress;
 use lode_core::catalog::settings_copy::Series;
 use lode_core::object::Retention;
@@ -14,6 +13,7 @@ use super::client::OutputArgs;
 use super::cluster_key::KeyFileArgs;
 use super::tls::CommandTlsArgs;
 use super::values::{CatalogParser, address_or_disk, server_address};
+use crate::startup::duration::HumanDuration;
 use crate::startup::exit::EXIT_STATUS_HELP;
 
 /// Build a new catalog from the listed data servers; see also `catalog recover`
@@ -53,7 +53,7 @@ pub(crate) struct RebuildArgs {
     /// have been written just before the catalog was lost. If it is older than this, compared with the newest data in
     /// the cluster, the write was never finished and the copy is ignored.
     #[arg(long, value_name = "DURATION", default_value = "1h")]
-    pub(crate) believed_for: Duration,
+    pub(crate) believed_for: HumanDuration,
 
     /// What to do with objects of a bucket that was later recreated with the same name
     ///
@@ -72,7 +72,7 @@ pub(crate) struct RebuildArgs {
 
     /// Longest time to wait for an answer from a data server
     #[arg(long, value_name = "DURATION", default_value = "60s")]
-    pub(crate) timeout: Duration,
+    pub(crate) timeout: HumanDuration,
 
     #[command(flatten)]
     pub(crate) cluster_key: KeyFileArgs,

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use bytesize::ByteSize;
 use clap::Args;
 use clap::builder::BoolishValueParser;
-use humantime::Duration;
 use lode_core::base::address::ServerAddress;
 use lode_core::redundancy::placement::hardware::HardwareName;
 use lode_core::redundancy::placement::spread::Zone;
@@ -27,6 +26,7 @@ use super::public_metrics::PublicMetricsArgs;
 use super::tls::{self, ApiTlsArgs, DataTlsArgs};
 use super::undo::DefaultUndoArgs;
 use super::values::{CatalogParser, ListenAddress, bytes};
+use crate::startup::duration::HumanDuration;
 use crate::startup::exit::EXIT_STATUS_HELP;
 use crate::startup::failure::Failure;
 use crate::startup::log::{LogFormat, LogLevel};
@@ -127,25 +127,25 @@ pub(crate) struct ApiArgs {
     /// Must be longer than the heartbeat period, and should be at least twice as long. While the bus is down, no data
     /// server is removed.
     #[arg(long, value_name = "DURATION", default_value = "10s", help_heading = "Timing")]
-    pub(crate) expiry: Duration,
+    pub(crate) expiry: HumanDuration,
 
     /// Time between the heartbeats of data servers
     ///
     /// Only used to check --expiry. Set it to the value that the data servers use.
     #[arg(long, value_name = "DURATION", default_value = "5s", help_heading = "Timing")]
-    pub(crate) heartbeat_period: Duration,
+    pub(crate) heartbeat_period: HumanDuration,
 
     /// Longest time to search the data servers for an object
     ///
     /// A search only takes this long if a data server does not answer.
     #[arg(long, value_name = "DURATION", default_value = "1s", help_heading = "Timing")]
-    pub(crate) locate_deadline: Duration,
+    pub(crate) locate_deadline: HumanDuration,
 
     /// Time to wait for an answer on the bus before a data server is asked over HTTP
     ///
     /// Must be shorter than --locate-deadline. While the bus is down, data servers are asked over HTTP at once.
     #[arg(long, value_name = "DURATION", default_value = "250ms", help_heading = "Timing")]
-    pub(crate) ask_directly_after: Duration,
+    pub(crate) ask_directly_after: HumanDuration,
 
     /// Uploads up to this size are buffered in memory until they are stored
     ///
@@ -234,14 +234,14 @@ pub(crate) struct DataArgs {
     ///
     /// Must be much shorter than the --expiry of the API servers.
     #[arg(long, value_name = "DURATION", default_value = "5s", help_heading = "Timing")]
-    pub(crate) heartbeat_period: Duration,
+    pub(crate) heartbeat_period: HumanDuration,
 
     /// How often all data on the disk is read to find corruption (a scrub); 0 for never
     ///
     /// After a restart the check continues where it was. Damaged copies are not served. With a catalog they are
     /// replaced from another copy.
     #[arg(long, value_name = "DURATION", default_value = "7days", help_heading = "Timing")]
-    pub(crate) scrub_every: Duration,
+    pub(crate) scrub_every: HumanDuration,
 
     /// Bytes per second that a scrub may read; 0 for no limit [default: enough to finish in time]
     #[arg(long, value_name = "SIZE", value_parser = bytes, help_heading = "Limits")]
@@ -271,7 +271,7 @@ pub(crate) struct UpkeepArgs {
     ///
     /// If the server comes back earlier, nothing is copied. While the bus is down, no server counts as lost.
     #[arg(long, value_name = "DURATION", default_value = "10m")]
-    pub(crate) repair_after: Duration,
+    pub(crate) repair_after: HumanDuration,
 
     /// Average bytes per second that this server may copy for repairs [default: what disks and clients allow]
     ///
@@ -285,14 +285,14 @@ pub(crate) struct UpkeepArgs {
     /// The API servers ask the data servers for this. The copies on one data server are also checked when it comes
     /// back, is drained, or has been gone for --repair-after.
     #[arg(long, value_name = "DURATION", default_value = "6h")]
-    pub(crate) audit_every: Duration,
+    pub(crate) audit_every: HumanDuration,
 
     /// Age at which data that belongs to no object is deleted, and how often to search for it
     ///
     /// Such data remains, for example, after interrupted uploads. Uploads must finish within 24 times this duration.
     /// Large S3 objects that are deleted keep their data for this duration, for clients that are still reading them.
     #[arg(long, value_name = "DURATION", default_value = "1h")]
-    pub(crate) garbage_age: Duration,
+    pub(crate) garbage_age: HumanDuration,
 
     /// How long to keep data that is unknown to the catalog, counted from when it is found
     ///
@@ -302,14 +302,14 @@ pub(crate) struct UpkeepArgs {
     ///
     /// The tombstones of objects that S3 clients have deleted expire after this time, too, plus twice --garbage-age.
     #[arg(long, value_name = "DURATION", default_value = "7days")]
-    pub(crate) set_aside_for: Duration,
+    pub(crate) set_aside_for: HumanDuration,
 
     /// Length of a day in the lifecycle rules of S3 buckets
     ///
     /// For testing only: with 10s, a rule that expires objects after 3 days does so after 30 seconds. Give all API servers the
     /// same value.
     #[arg(long, value_name = "DURATION", default_value = "1day")]
-    pub(crate) lifecycle_day: Duration,
+    pub(crate) lifecycle_day: HumanDuration,
 }
 
 /// Where S3 clients are served, and by which key.

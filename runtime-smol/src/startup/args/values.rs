@@ -300,14 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn durations_and_sizes_have_units() {
-        let duration = |text: &str| text.parse::<humantime::Duration>().map(|duration| duration.as_millis()).ok();
-        assert_eq!(duration("5s"), Some(5000));
-        assert_eq!(duration("250ms"), Some(250));
-        assert_eq!(duration("1m 30s"), Some(90_000));
-        for text in ["", "5", "s", "-5s", "5 parsecs"] {
-            assert_eq!(duration(text), None, "{text}");
-        }
+    fn sizes_have_units() {
         let size = |text: &str| bytes(text).map(|size| size.as_u64()).ok();
         assert_eq!(size("1MiB"), Some(1 << 20));
         assert_eq!(size("1MB"), Some(1_000_000));

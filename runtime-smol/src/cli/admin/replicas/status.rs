@@ -10,6 +10,7 @@ use super::describe_omissions;
 use crate::cli::admin::Admin;
 use crate::cli::lenient_json::{self, Printable, or_default};
 use crate::cli::table::{Cell, Table};
+use crate::startup::duration::HumanDuration;
 use crate::startup::failure::Failure;
 use crate::startup::name::for_people;
 use crate::startup::output::{Output, to_json};
@@ -183,7 +184,7 @@ impl Replica {
             Cell::left(target),
             Cell::left(deletes),
             Cell::left(self.state.as_str()),
-            Cell::right(humantime::format_duration(Duration::from_secs(self.lag_seconds)).to_string()),
+            Cell::right(HumanDuration::from_secs(self.lag_seconds).to_string()),
             Cell::right(self.backlog.to_string()),
             Cell::right(self.failed.to_string()),
         ]

@@ -9,10 +9,10 @@ use lode_core::base::time::WallTime;
 use lode_core::s3::timestamp::Timestamp;
 
 use super::undo_pages;
-use crate::cli::client_key::now;
 use crate::cli::confirm::confirm;
 use crate::startup::args::UndoArgs;
 use crate::startup::failure::Failure;
+use crate::startup::local_time::now;
 use crate::startup::output::remark;
 
 /// The start of a full window moves on while the user reads the plan. So we offer a time that is up to this much later.
