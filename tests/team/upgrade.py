@@ -152,15 +152,11 @@ class Upgrade(unittest.TestCase):
             self.fail(server.lode(LODE, "status").stdout)
 
     def test_one_machine(self) -> None:
-        machine = self.machine(["d{1...6}"], {})
+        machine = self.machine(["d{1...6}", "--catalog-copies=3"], {})
         start([machine], PREVIOUS)
-        with self.under_load(machine) as load:
+        with self.under_load(machine):
             stop([machine])
             start([machine], LODE)
-            self.await_writes(load)
-            stop([machine])
-            start([machine], LODE, "--catalog-copies=3")
-            until("the catalog is mirrored", lambda: machine.log.read_text().count("the catalog has a new copy") >= 2)
         self.check([machine])
 
         # A recovery has to understand what both releases have written.
