@@ -6,6 +6,7 @@ pub mod access;
 pub mod console;
 pub mod data;
 pub mod keys;
+pub mod listing;
 pub mod maintenance;
 pub mod operation;
 pub mod parameters;

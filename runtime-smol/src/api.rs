@@ -34,6 +34,7 @@ mod host;
 mod keys;
 mod lifecycle;
 mod listeners;
+mod listing;
 mod maintenance;
 mod members;
 mod minio_metrics;

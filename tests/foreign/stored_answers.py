@@ -53,6 +53,20 @@ def levels_of_keys(recorded: Answer) -> Answer:
     return levels
 
 
+def with_listed_etag_of_get(exchanges: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Releases up to 0.2.0 listed an encrypted object in the HTTP API with another ETag than their own GET returned."""
+
+    def is_get_of(exchange: dict[str, Any], target: str) -> bool:
+        request = Request(**exchange["request"])
+        return request.is_plain and request.method == "GET" and request.target == target and not request.headers
+
+    read = next(exchange for exchange in exchanges if is_get_of(exchange, "/objects/encrypted"))
+    listing = next(exchange for exchange in exchanges if is_get_of(exchange, "/objects/"))
+    row = next(name for name, value in listing["answer"].items() if value == '"encrypted"').removesuffix("/name")
+    right = listing["answer"] | {f"{row}/etag": json.dumps(read["answer"]["etag"])}
+    return [listing | {"answer": right} if exchange is listing else exchange for exchange in exchanges]
+
+
 def is_capped(name: str, recorded: str | None, value: str | None) -> bool:
     """Lode tells no time that is in the future. That shows if this clock is behind the one of the fixture."""
     if not (recorded and value and name.endswith(("last-modified", "/LastModified", "/modified", "/created"))):
@@ -73,7 +87,7 @@ def differences(request: Request, recorded: Answer, answer: Answer, commit: str)
 def compare(cluster: Cluster, exchanges: list[dict[str, Any]], way: str, commit: str) -> list[str]:
     """Where the old release loses something in a recovery, the answer may be the same as there, or the original one."""
     found = []
-    for exchange in exchanges:
+    for exchange in with_listed_etag_of_get(exchanges):
         request = Request(**exchange["request"])
         answer = cluster.send(request).answer()
         if way not in ("opened", "moved", "killed") and request.target == "/keys":

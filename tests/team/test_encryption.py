@@ -132,6 +132,46 @@ class HttpApi(EncryptionCase):
         self.assert_encrypted(store, "chunks", SECRET * 3, "objects")
         self.assert_no_secret_on_disk(store)
 
+    def assert_listed_as_read(self, store):
+        """Lists objects of each kind, before and after the store begins to encrypt."""
+        s3, url = store.s3, f"{store.console}/objects/"
+        for state in ("off", "on"):
+            store.admin("PUT", "set-encryption", status=state)
+            for size in (0, 1000, 2 * MIB):
+                self.assertEqual(signed("PUT", f"{url}{state}-http-{size}", body=secret(size)).status, 200)
+                s3.put_object(Bucket="objects", Key=f"{state}-s3-{size}", Body=secret(size))
+                s3.copy_object(Bucket="objects", Key=f"{state}-copy-{size}", CopySource=f"objects/off-http-{size}")
+            place = {"Bucket": "objects", "Key": f"{state}-parts"}
+            place["UploadId"] = s3.create_multipart_upload(**place)["UploadId"]
+            part = {"PartNumber": 1, "ETag": s3.upload_part(**place, PartNumber=1, Body=secret(1000))["ETag"]}
+            s3.complete_multipart_upload(**place, MultipartUpload={"Parts": [part]})
+        self.assert_encrypted(store, "on-s3-1000", secret(1000), "objects")
+
+        listed = signed("GET", url).json()["objects"]
+        self.assertEqual(len(listed), 20)
+        blake3 = {row["size"]: row["etag"].strip('"') for row in listed if row["name"].startswith("off-http")}
+        in_s3 = {row["Key"]: (row["ETag"], row["Size"]) for row in s3.list_objects_v2(Bucket="objects")["Contents"]}
+        for row in listed:
+            with self.subTest(row["name"]):
+                read = signed("GET", url + row["name"])
+                self.assertEqual((row["etag"], row["size"]), (read.headers["ETag"], len(read.data)))
+                self.assertEqual(in_s3[row["name"]], (s3.head_object(Bucket="objects", Key=row["name"])["ETag"], len(read.data)))
+                version = json.loads(signed("GET", f"{store.console}/versions/{row['name']}").data)
+                self.assertEqual(version["size"], len(read.data))
+                self.assertIn(version.get("hash"), (None, blake3[row["size"]]))
+
+    def test_listings_agree_with_reads(self):
+        self.assert_listed_as_read(self.start(key=new_key()))
+
+    @unittest.skipUnless(IS_ALL, "runs with tests/run --all")
+    def test_listings_agree_with_reads_on_postgres(self):
+        cluster = Cluster(database("listings"))
+        self.addCleanup(cluster.kill)
+        self.restart(cluster, new_key())
+        # The HTTP API of the server that gets the setting, because the other one follows only within seconds.
+        cluster.console = f"http://127.0.0.1:{cluster.base + 1}"
+        self.assert_listed_as_read(cluster)
+
 
 class WholeStore(EncryptionCase):
     def test_a_new_store_encrypts_everything_and_never_stops_by_accident(self):

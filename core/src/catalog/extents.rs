@@ -12,6 +12,7 @@ use core::str::FromStr;
 use super::uploads::id::UploadId;
 use crate::base::checksum::Checksum;
 use crate::base::decimal;
+use crate::object::etag::s3::S3ETag;
 use crate::object::{Properties, PropertiesError};
 
 #[doc(hidden)]
@@ -155,6 +156,20 @@ impl Properties {
     #[must_use]
     pub fn pieces(&self) -> Option<Extents> {
         self.get(Self::PIECES).and_then(|text| text.parse().ok())
+    }
+
+    /// Whether the checksum of the object in the catalog is that of its content. It is not if the object is encrypted, or if its
+    /// content has never passed through a server as a whole.
+    #[must_use]
+    pub fn has_content_checksum(&self) -> bool {
+        !self.is_encrypted() && self.pieces().is_none_or(|extents| extents.has_content_checksum())
+    }
+
+    /// The S3 tag, if the HTTP API shows that in place of the checksum: for an object that was uploaded in parts, and for one
+    /// whose checksum is not that of its content.
+    #[must_use]
+    pub fn http_tag(&self) -> Option<S3ETag> {
+        self.s3_tag().filter(|tag| matches!(tag, S3ETag::Parts { .. }) || !self.has_content_checksum())
     }
 }
 

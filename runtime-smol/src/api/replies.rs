@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use self::versions::page_of_versions;
 pub(super) use self::versions::reply_of_catalog;
-pub(super) use self::versions::{reply_of_buckets, timestamp, version_head};
+pub(super) use self::versions::{page_of_objects, reply_of_buckets, timestamp, version_head};
 use crate::http::server::Exchange;
 use crate::node::reply::Reply;
 use crate::node::request;

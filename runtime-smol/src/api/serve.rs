@@ -19,7 +19,7 @@ use super::console::{self, Console};
 use super::node::Node;
 use super::s3_handler::S3Handler;
 use super::slots::Class;
-use super::{bucket_figures, buckets, figures, keys, maintenance, redundancy, uncatalogued, versions};
+use super::{bucket_figures, buckets, figures, keys, listing, maintenance, redundancy, uncatalogued, versions};
 use crate::http::server::{Answered, Exchange, Handler, Noted, REQUEST_ID, ResponseHead};
 use crate::node::audit::Interface;
 use crate::node::engine::Engine;
@@ -101,7 +101,10 @@ impl Handler for Service {
             }
         };
         let Some((exchange, operation)) = request::for_the_machine(exchange, parsed).await else { return };
-        if let ApiOperation::Version(_) = &*operation {
+        if let Some(query) = listing::query_of(&operation) {
+            let reply = Box::pin(listing::answer(&self.engine, query)).await;
+            request::respond(exchange, reply).await;
+        } else if let ApiOperation::Version(_) = &*operation {
             versions::serve(&self.engine, &self.auth.service, exchange, operation, admitted).await;
         } else {
             uncatalogued::serve(&self.engine, exchange, operation, admitted).await;

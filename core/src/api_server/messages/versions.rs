@@ -326,15 +326,11 @@ impl VersionHead {
         self.metadata.properties().s3_tag().or_else(checksum)
     }
 
-    /// The entity tag that clients of Lode's own interface see: the checksum of the content, and for objects that were
-    /// uploaded in parts the tag of S3. The content of these may never have passed as a whole. The same is returned for
-    /// encrypted objects, because nobody may know a checksum of their content.
+    /// The entity tag that clients of the HTTP API see: the checksum of the content, or else the [S3 tag](Properties::http_tag).
     #[must_use]
     pub fn tag(&self) -> Option<S3ETag> {
-        let properties = self.metadata.properties();
-        let is_needed = |tag: &S3ETag| matches!(tag, S3ETag::Parts { .. }) || properties.is_encrypted();
-        let of_parts = properties.s3_tag().filter(is_needed);
-        of_parts.or_else(|| self.object.etag.map(|etag| S3ETag::Plain(etag.checksum())))
+        let checksum = || self.object.etag.map(|etag| S3ETag::Plain(etag.checksum()));
+        self.metadata.properties().http_tag().or_else(checksum)
     }
 }
 

@@ -13,13 +13,14 @@ use std::time::{Duration, SystemTime};
 use http_types::StatusCode;
 use lode_core::api_server::messages::versions::{VersionHead, VersionResponse};
 use lode_core::base::time::WallTime;
-use lode_core::catalog::interface::{Answer, BucketAnswer, ListAnswer};
-use lode_core::catalog::listing::{Listed, TaggedPage};
-use lode_core::catalog::{State, VersionRecord};
+use lode_core::catalog::interface::{Answer, BucketAnswer};
+use lode_core::catalog::listing::TaggedPage;
+use lode_core::catalog::{Found, State, VersionRecord};
 use lode_core::http::refusal::Refusal;
 use lode_core::http::select::{Content, ObjectHead};
 use lode_core::object::etag::s3::S3ETag;
 use lode_core::object::{Bucket, ContentType, Retention, Version};
+use lode_core::routes::listing::{self, HttpObject};
 use lode_core::routes::versions::VersionsPage;
 use lode_core::s3::header_text;
 use lode_core::s3::timestamp::Timestamp;
@@ -55,7 +56,6 @@ pub(in super::super) fn reply_of_catalog(answer: Answer) -> Reply {
     match answer {
         Answer::Done => Reply::empty(StatusCode::NoContent),
         Answer::Bucket(BucketAnswer::Listed(buckets)) => reply_of_buckets(buckets, &BTreeSet::new(), &BTreeSet::new()),
-        Answer::List(ListAnswer::TaggedObjects(Some(page))) => Reply::json(StatusCode::Ok, &PageRow::from_page(&page)),
         _ => Reply::refusal(&Refusal::NoSuchBucket),
     }
 }
@@ -103,6 +103,15 @@ fn goes_with(content: &Content) -> bool {
     }
 }
 
+/// A page of a listing. `current` has the versions that [`listing::objects`] needs.
+pub(in super::super) fn page_of_objects(mut tagged: TaggedPage, current: Vec<Option<Found>>) -> Reply {
+    let prefixes = std::mem::take(&mut tagged.page.prefixes);
+    let next = tagged.page.next.take();
+    let listed = listing::objects(tagged, current);
+    let objects = listed.iter().map(ObjectRow::new).collect();
+    Reply::json(StatusCode::Ok, &PageRow { objects, prefixes: &prefixes, next: next.as_deref() })
+}
+
 /// A page of a listing. It borrows from the catalog's answer and is serialized without a copy, since it may have a
 /// thousand rows.
 #[derive(Serialize)]
@@ -124,26 +133,13 @@ struct ObjectRow<'a> {
     modified: Timestamp,
 }
 
-impl<'a> PageRow<'a> {
-    fn from_page(TaggedPage { page, s3_tags, .. }: &'a TaggedPage) -> Self {
-        let objects =
-            page.objects.iter().zip(s3_tags).map(|(listed, tag)| ObjectRow::from_listed(listed, *tag)).collect();
-        Self { objects, prefixes: &page.prefixes, next: page.next.as_deref() }
-    }
-}
-
 impl<'a> ObjectRow<'a> {
-    fn from_listed(listed: &'a Listed, s3_tag: S3ETag) -> Self {
-        // The same as in responses about the object.
-        let etag = match s3_tag {
-            S3ETag::Parts { .. } => s3_tag,
-            S3ETag::Content(_) | S3ETag::Checksum(_) | S3ETag::Plain(_) => S3ETag::Plain(listed.checksum),
-        };
+    fn new(HttpObject { listed, etag }: &'a HttpObject) -> Self {
         Self {
             name: listed.key.as_str(),
             size: listed.size_bytes,
             version: listed.version.number(),
-            etag,
+            etag: *etag,
             modified: timestamp(listed.written),
         }
     }
@@ -229,12 +225,9 @@ impl VersionRow {
         let (version, modified) = (Version::number(record.version), timestamp(record.written));
         match &record.state {
             State::Object(stored) => {
-                // The checksum of the content may be unknown if it consists of extents or is encrypted.
-                let extents = stored.metadata.properties().pieces();
-                let is_encrypted = stored.metadata.properties().is_encrypted();
-                let is_known = !is_encrypted && extents.is_none_or(|extents| extents.has_content_checksum());
-                let (size, hash) = (Some(stored.size_bytes), is_known.then(|| stored.checksum.to_string()));
-                Self { version, deleted: false, size, hash, modified }
+                let is_known = stored.metadata.properties().has_content_checksum();
+                let hash = is_known.then(|| stored.checksum.to_string());
+                Self { version, deleted: false, size: Some(stored.size_bytes), hash, modified }
             }
             State::Tombstone => Self { version, deleted: true, size: None, hash: None, modified },
         }
