@@ -30,15 +30,20 @@ pub trait Judged {
     }
 
     /// Waits until the store reports no problem but those with these causes.
-    ///
-    /// `little_space` is accepted while it is true of the disk that the tests run on, which no test controls.
     #[track_caller]
     fn await_health_except(&self, causes: &[&str]) {
-        let is_expected = |finding: &Value| {
-            let cause = finding["cause"].as_str().expect("a finding has a cause");
-            causes.contains(&cause) || (cause == "little_space" && is_test_disk_nearly_full())
-        };
-        self.await_verdict("healthy", |all| all.iter().all(is_expected).then_some(()));
+        self.await_verdict("healthy", |all| all.iter().all(|finding| is_expected(finding, causes)).then_some(()));
+    }
+
+    /// For a store that the test has opened on purpose. Waits until it says so in a notice, and reports no other problem but those
+    /// with these causes.
+    #[track_caller]
+    fn await_open_and_healthy(&self, causes: &[&str]) {
+        self.await_verdict("open, and otherwise healthy", |all| {
+            let (notices, others): (Vec<&Value>, Vec<&Value>) =
+                all.iter().partition(|finding| finding["cause"] == "open" && finding["severity"] == "notice");
+            (!notices.is_empty() && others.iter().all(|finding| is_expected(finding, causes))).then_some(())
+        });
     }
 
     /// Waits until `look` finds something. Each change of the verdict goes to the output of the test.
@@ -68,11 +73,14 @@ impl Judged for OneMachine {
 impl Judged for Server {
     fn findings(&self) -> Option<Vec<Value>> {
         std::net::TcpStream::connect(self.address).ok()?;
-        let mut findings = self.get("/cluster").json()["verdict"].as_array().cloned()?;
-        // The tests start these servers with LODE_ALLOW_UNAUTHENTICATED.
-        findings.retain(|finding| finding["cause"] != "open");
-        Some(findings)
+        self.get("/cluster").json()["verdict"].as_array().cloned()
     }
+}
+
+/// `little_space` is accepted while it is true of the disk that the tests run on, which no test controls.
+fn is_expected(finding: &Value, causes: &[&str]) -> bool {
+    let cause = finding["cause"].as_str().expect("a finding has a cause");
+    causes.contains(&cause) || (cause == "little_space" && is_test_disk_nearly_full())
 }
 
 /// A store warns below a tenth. This limit is a fifth, because a store also subtracts its reserve.

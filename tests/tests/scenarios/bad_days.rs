@@ -57,10 +57,10 @@ fn two_stores_on_one_vhost_keep_to_their_own_disks() {
     assert!(lode::run(&[&commands(&advice, "catalog")[0][..], &["--catalog", &catalog]].concat()).status.success());
     wait::until_true(LIMIT, "all disks are used", || cluster::known(other.apis[0].address).len() == 4);
     // It now uses disks that also hold the objects of the first store.
-    other.apis[0].await_health_except(&["foreign_data"]);
+    other.apis[0].await_open_and_healthy(&["foreign_data"]);
     assert_eq!(cluster::known(one.apis[0].address).len(), 2);
     drop(other);
-    one.apis[0].await_health();
+    one.apis[0].await_open_and_healthy(&[]);
 }
 
 #[test]
@@ -80,7 +80,7 @@ fn wrong_addresses_are_named_on_both_sides() {
     await_log(&cluster.apis[0], &format!("{nowhere} cannot be used"));
     restart(&mut cluster.datas[1], "--advertise", &second);
     restart(&mut cluster.datas[2], "--advertise", &third);
-    cluster.apis[0].await_health();
+    cluster.apis[0].await_open_and_healthy(&[]);
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn a_data_server_without_the_cluster_key_is_named_until_it_has_it() {
     );
     restart(&mut cluster.datas[2], "--cluster-key", &key);
     cluster.wait_until_ready();
-    cluster.apis[0].await_health();
+    cluster.apis[0].await_open_and_healthy(&[]);
 }
 
 #[test]
@@ -109,7 +109,7 @@ fn objects_are_called_unreadable_until_their_disks_are_back() {
     cluster.datas.iter_mut().for_each(Server::kill);
     assert!(cluster.apis[0].await_cause("objects_unreadable").contains("Bring back the disks"));
     cluster.datas.iter_mut().for_each(Server::start_again);
-    cluster.apis[0].await_health();
+    cluster.apis[0].await_open_and_healthy(&[]);
     assert_eq!(cluster.apis[0].get("/objects/a").expect(200).text(), "x");
 }
 
@@ -124,7 +124,7 @@ fn a_server_is_not_ready_while_one_of_two_data_servers_is_out_of_reach() {
             && cluster.apis[0].get("/readyz").text().contains("--advertise")
     });
     restart(&mut cluster.datas[1], "--listen", &nowhere);
-    cluster.apis[0].await_health();
+    cluster.apis[0].await_open_and_healthy(&[]);
 }
 
 #[test]
@@ -137,7 +137,7 @@ fn a_server_is_not_ready_while_its_catalog_is_full() {
     fs::write(disk.path().join("other"), vec![1; 32 << 20]).unwrap_err();
     assert!(cluster.apis[0].get("/readyz").expect(503).text().contains("Free some space"));
     fs::remove_file(disk.path().join("other")).unwrap();
-    cluster.apis[0].await_health();
+    cluster.apis[0].await_open_and_healthy(&[]);
     let _ = cluster.apis[0].put("/objects/a", b"x").expect(200);
 }
 
@@ -161,7 +161,7 @@ fn disks_with_a_wrong_password_for_the_broker_are_used_over_http() {
     assert!(cluster.apis[0].await_cause("bus").contains("correct the user and the password"));
     cluster.wait_until_ready();
     cluster.datas[1..].iter_mut().chain(&mut cluster.apis).for_each(|server| restart(server, "--bus", &bus));
-    cluster.apis[0].await_health();
+    cluster.apis[0].await_open_and_healthy(&[]);
 }
 
 #[test]
@@ -175,7 +175,7 @@ fn a_missing_right_is_named_and_those_of_the_manual_are_enough() {
     let cluster = Cluster::start(&bus, 1, 1);
     await_log(&cluster.apis[0], "permission to write to the exchange amq.default");
     broker.permit(&bus, [rights[0], rights[1], rights[2]]);
-    cluster.apis[0].await_health();
+    cluster.apis[0].await_open_and_healthy(&[]);
     assert!(!cluster.apis[0].log().contains("reconnecting"), "{}", cluster.apis[0].log());
     wait::until_true(LIMIT, "an answer comes over the bus", || {
         cluster.apis[0].get("/objects/none").status() == 404 && cluster.apis[0].metric("lode_answers_total") > 0
