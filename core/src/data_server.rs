@@ -54,7 +54,7 @@ use self::watchdog::Watchdog;
 use crate::base::address::ServerAddress;
 use crate::base::id::{Incarnation, OperationId, OperationIds, RequestId};
 use crate::base::machine::{Effects, Machine};
-use crate::base::time::{Instant, earliest};
+use crate::base::time::{Instant, WallTime, earliest};
 use crate::cluster::cluster_key::ClusterGuard;
 use crate::cluster::config::{ConfigError, DataConfig};
 use crate::cluster::heartbeat::HeartbeatSender;
@@ -85,6 +85,8 @@ pub struct DataServer {
     whereabouts: Option<Whereabouts>,
     guard: Option<ClusterGuard>,
     openness: Openness,
+    /// See [`Self::note_certificates`].
+    certificate_expires: Option<WallTime>,
     /// How many heartbeats were sealed with the cluster key. Each gets a number of its own, on the bus and over HTTP.
     sealed: Cell<u64>,
     /// Questions that were ignored because their senders do not know the cluster key.
@@ -172,6 +174,7 @@ impl DataServer {
             whereabouts: None,
             guard: None,
             openness: Openness::Untold,
+            certificate_expires: None,
             sealed: Cell::new(0),
             questions_of_strangers: 0,
             holdings: Holdings::new(&address, incarnation, config.max_lookups),

@@ -298,11 +298,11 @@ impl DataServer {
         let Self { engine, folder, check, listener, address, tls, limits, executor, workers, bus_work } = self;
         let service =
             Service { engine: Arc::clone(&engine), workers: None, in_progress: Arc::default(), tls: tls.clone() };
-        let serving = serve_tls(listener, Arc::new(service), limits, (executor, workers), shutdown, tls);
+        let serving = serve_tls(listener, Arc::new(service), limits, (executor, workers), shutdown, tls.clone());
         let serving = smol::future::or(serving, check.watch(Some(&engine)));
         tracing::info!(%address, "the data server is listening");
         Arc::clone(&engine)
-            .run(bus_work, Box::pin(smol::future::or(serving, node::log_troubles(&engine, &folder))))
+            .run(bus_work, Box::pin(smol::future::or(serving, node::watch(&engine, &folder, tls.as_ref()))))
             .await;
         engine.own.background_jobs.close();
         tracing::info!(%address, "the data server has stopped");

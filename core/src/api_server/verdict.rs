@@ -170,7 +170,7 @@ causes! {
     Open "open" "Clients without an access key, or servers without the cluster key, can use the store."
     EncryptionKeyMissing "encryption_key_missing" "The server lacks an encryption key that the store needs."
     EncryptionKeysUnchecked "encryption_keys_unchecked" "The server is checking that it has all encryption keys."
-    CertificateExpires "certificate_expires" "A TLS certificate of the server expires soon, or has expired."
+    CertificateExpires "certificate_expires" "A TLS certificate of this server or of a data server expires soon, or has expired."
 }
 
 /// One thing that is wrong. Its texts are whole sentences, with commands in backticks.

@@ -18,6 +18,7 @@
 //! | `lode-kept-free-bytes` | heartbeat | the free space that no object may take, decimal; missing from earlier releases |
 //! | `lode-disk` | heartbeat | `stuck` or `broken` if the sender's disk is ([`DiskFault`]); otherwise missing |
 //! | `lode-open` | heartbeat | `yes` or `without-catalogs` if the sender needs no cluster key ([`Openness`]); may be missing |
+//! | `lode-certificate-expires` | heartbeat | when the sender's TLS certificate expires, in ms since 1970; missing unless that is soon |
 //! | `lode-software` | heartbeat | the sender's [`SoftwareVersion`] |
 //! | `lode-negative-answers` | query | `yes` if the sender understands negative answers; otherwise `no` or missing |
 //! | `lode-wants-heartbeats` | hello | `yes`: asks every data server for a heartbeat, and locates nothing |

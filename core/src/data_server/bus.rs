@@ -6,8 +6,9 @@
 use super::DataServer;
 use super::holdings::Query;
 use super::messages::DataEffect;
+use crate::base::certificate::ServedCertificate;
 use crate::base::machine::Effects;
-use crate::base::time::Instant;
+use crate::base::time::{Instant, WallTime};
 use crate::cluster::bus::{BusCommand, BusEvent, BusMessage};
 use crate::cluster::cluster_key::ClusterGuard;
 use crate::cluster::wire::seal::Sealed;
@@ -50,6 +51,12 @@ impl DataServer {
         self
     }
 
+    /// Notes the TLS certificates that the server presents now. Heartbeats tell if one of them expires soon.
+    pub fn note_certificates(&mut self, certificates: &[ServedCertificate], now: WallTime) {
+        let expiring = certificates.iter().filter(|certificate| certificate.expires_soon(now));
+        self.certificate_expires = expiring.map(|certificate| certificate.expires).min();
+    }
+
     /// How many questions on the bus were ignored because their senders do not know the cluster key.
     #[must_use]
     pub const fn questions_of_strangers(&self) -> u64 {
@@ -79,6 +86,7 @@ impl DataServer {
             lacks_inodes: self.lacks_inodes,
             lacks_bus: self.measures_at.is_some(),
             openness: self.openness,
+            certificate_expires: self.certificate_expires,
         };
         warnings.tell(&mut message);
         if let Some(hardware) = &self.hardware {

@@ -16,9 +16,11 @@ use super::auth::Auth;
 use super::background_jobs::BackgroundJobs;
 use super::batches::Batches;
 use super::owner::SavedOwner;
+use crate::base::clock::time_of_day;
 use crate::bus::Role;
 use crate::disk::{self, BlobStore, StoreError};
 use crate::node::engine::{Engine, Kind};
+use crate::tls::ServerTls;
 
 /// What a data server needs beside its machine: its disk, and who may use it.
 pub(super) struct Node {
@@ -115,8 +117,23 @@ impl Engine<Node> {
     }
 }
 
+/// Watches for problems that the operator must hear of. Never returns.
+pub(super) async fn watch(engine: &Engine<Node>, folder: &FolderName, tls: Option<&ServerTls>) {
+    smol::future::zip(log_troubles(engine, folder), watch_certificates(engine, tls)).await;
+}
+
+/// Keeps the machine informed of the certificates, whose files can be replaced at any time.
+async fn watch_certificates(engine: &Engine<Node>, tls: Option<&ServerTls>) {
+    let Some(tls) = tls else { return };
+    loop {
+        let certificates = tls.served();
+        engine.driver.note(|machine| machine.note_certificates(&certificates, time_of_day()));
+        Timer::after(Duration::from_secs(5)).await;
+    }
+}
+
 /// Logs when the disk stops responding, when it responds again, and when it begins to rot. Never returns.
-pub(super) async fn log_troubles(engine: &Engine<Node>, folder: &FolderName) {
+async fn log_troubles(engine: &Engine<Node>, folder: &FolderName) {
     let (mut was_stuck, mut was_rotten) = (false, false);
     loop {
         Timer::after(Duration::from_secs(2)).await;

@@ -11,6 +11,7 @@ use lode_tests::cluster::{Cluster, is_ready, wait_until_known};
 use lode_tests::lode::{self, Server};
 use lode_tests::peers::broker::Broker;
 use lode_tests::peers::curl::Curl;
+use lode_tests::verdict::Judged as _;
 use lode_tests::workload::load::{Load, Plan};
 
 use super::cluster_key::{is_of_a_start, new_key, write_keys};
@@ -74,6 +75,43 @@ fn wait_until_live(certificates: &Certificates, api: &Server, data_servers: usiz
         cluster.status == 200
             && certificates.get(api.address, "/readyz").status == 200
             && cluster.json()["data_servers"].as_array().is_some_and(|servers| servers.len() == data_servers)
+    });
+}
+
+/// Replaces `data.crt` by a self-signed certificate that is for the address `$2`, and lasts for `$1` hours. Only `openssl ca` takes hours.
+const ISSUE: &str = r"
+    printf '[ca]\ndefault_ca=a\n[a]\ndatabase=index\nnew_certs_dir=.\nrand_serial=yes\ndefault_md=sha256\npolicy=b\n[b]\ncommonName=supplied\n' > config
+    : > index
+    [ -e data.key ] || openssl genpkey -algorithm ed25519 -out data.key
+    openssl req -new -key data.key -subj /CN=a -out request
+    printf 'subjectAltName=IP:%s\n' $2 > extensions
+    openssl ca -batch -notext -config config -selfsign -keyfile data.key -in request -extfile extensions -out new \
+        -enddate $(date -u -d +$1hours +%Y%m%d%H%M%SZ)
+    mv new data.crt
+";
+
+#[test]
+#[ignore = "needs RabbitMQ"]
+fn the_status_names_a_data_server_whose_certificate_expires() {
+    let mut cluster = Cluster::empty(&Broker::shared().vhost());
+    let data = cluster.claim.data_address(0);
+    let files = Certificates(Scratch::new());
+    let issue = |hours: &str| {
+        let mut shell = Command::new("sh");
+        shell.args(["-ec", ISSUE, "issue", hours, &data.ip().to_string()]).current_dir(files.0.path());
+        let ran = shell.output().expect("a shell can be started");
+        assert!(ran.status.success(), "{ran:?}");
+    };
+    issue("2");
+    cluster.add_api();
+    let options = ["--tls-cert", &files.path("data.crt"), "--tls-key", &files.path("data.key")].map(str::to_owned);
+    cluster.add_data_in(&cluster.root(0), &options);
+    let told = cluster.apis[0].await_cause("certificate_expires");
+    assert!(told.contains(&format!("The TLS certificate of {data} expires in 1")), "{told}");
+
+    issue("2000");
+    cluster.apis[0].await_verdict("the certificate is renewed", |all| {
+        all.iter().all(|finding| finding["cause"] != "certificate_expires").then_some(())
     });
 }
 

@@ -1,11 +1,13 @@
-//! The findings about this server's encryption keys and TLS certificates.
+//! The findings about this server's encryption keys, and about the TLS certificates of all servers.
 
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use core::time::Duration;
 
 use super::Severity::{Critical, Notice, Warning};
 use super::{Cause, Judge, counted};
+use crate::base::time::WallTime;
 use crate::s3::encryption::{KeyCheck, MissingKey};
 
 impl Judge<'_> {
@@ -53,20 +55,36 @@ impl Judge<'_> {
     }
 
     pub(super) fn certificates(&mut self) {
-        const RENEW: &str =
-            "Renew it, and replace its files. The server uses them without a restart, or logs why it cannot.";
+        let api = self.server;
         let observed = self.observed;
         let Some(now) = observed.time_of_day else { return };
+        let mut named = BTreeSet::new();
         for certificate in observed.certificates.iter().filter(|certificate| certificate.expires_soon(now)) {
-            let file = &certificate.file;
-            let left = certificate.time_left(now);
-            if left.is_zero() {
-                let summary = format!("The TLS certificate in {file} has expired, so clients refuse it.");
-                self.find(Cause::CertificateExpires, Critical, &summary, RENEW);
-            } else {
-                let summary = format!("The TLS certificate in {file} expires in {}.", roughly(left));
-                self.find(Cause::CertificateExpires, Warning, &summary, RENEW);
+            self.expiring_certificate(&format!("in {}", certificate.file), certificate.expires, now);
+            named.insert(certificate.expires);
+        }
+        // The disks of one process share an endpoint. Those of this process have a certificate that is named already.
+        let mut of_data_servers = BTreeSet::new();
+        for (server, member) in api.membership.members() {
+            if let Some(expires) = member.warnings.certificate_expires.filter(|expires| !named.contains(expires)) {
+                of_data_servers.insert((expires, api.endpoint_of(server).unwrap_or(server)));
             }
+        }
+        for (expires, address) in of_data_servers {
+            self.expiring_certificate(&format!("of {address}"), expires, now);
+        }
+    }
+
+    fn expiring_certificate(&mut self, place: &str, expires: WallTime, now: WallTime) {
+        const RENEW: &str =
+            "Renew it, and replace its files. The server uses them without a restart, or logs why it cannot.";
+        let left = Duration::from_millis(expires.as_millis().saturating_sub(now.as_millis()));
+        if left.is_zero() {
+            let summary = format!("The TLS certificate {place} has expired, so clients refuse it.");
+            self.find(Cause::CertificateExpires, Critical, &summary, RENEW);
+        } else {
+            let summary = format!("The TLS certificate {place} expires in {}.", roughly(left));
+            self.find(Cause::CertificateExpires, Warning, &summary, RENEW);
         }
     }
 }

@@ -25,6 +25,7 @@ pub(super) const ROTTEN_BLOBS: &str = "lode-rotten-blobs";
 pub(super) const LOST_BYTES: &str = "lode-lost-bytes";
 pub(super) const LACKS_INODES: &str = "lode-lacks-inodes";
 pub(super) const LACKS_BUS: &str = "lode-lacks-bus";
+pub(super) const CERTIFICATE_EXPIRES: &str = "lode-certificate-expires";
 pub(super) const OPEN: &str = "lode-open";
 pub(super) const OWNER: &str = "lode-owner";
 pub(super) const CLAIM: &str = "lode-claim";

@@ -4,6 +4,7 @@ use alloc::string::ToString as _;
 
 use super::header;
 use super::openness::Openness;
+use crate::base::time::WallTime;
 use crate::cluster::bus::BusMessage;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -16,18 +17,22 @@ pub(crate) struct Warnings {
     /// The sender has no connection to the bus, so this heartbeat was fetched over HTTP.
     pub(crate) lacks_bus: bool,
     pub(crate) openness: Openness,
+    /// When the TLS certificate of the sender expires, if that is soon.
+    pub(crate) certificate_expires: Option<WallTime>,
 }
 
 impl Warnings {
     /// A malformed header counts as missing: the server is alive all the same.
     pub(crate) fn told_by(heartbeat: &BusMessage) -> Self {
         let says = |name| header::yes_or_no(heartbeat, name) == Ok(Some(true));
+        let expires_millis = header::number(heartbeat, header::CERTIFICATE_EXPIRES).ok().flatten();
         Self {
             rotten_blobs: header::number(heartbeat, header::ROTTEN_BLOBS).ok().flatten().unwrap_or(0),
             lost_bytes: header::number(heartbeat, header::LOST_BYTES).ok().flatten().unwrap_or(0),
             lacks_inodes: says(header::LACKS_INODES),
             lacks_bus: says(header::LACKS_BUS),
             openness: Openness::told_by(heartbeat),
+            certificate_expires: expires_millis.map(WallTime::from_millis),
         }
     }
 
@@ -38,6 +43,9 @@ impl Warnings {
         }
         if self.lost_bytes > 0 {
             header::set(heartbeat, header::LOST_BYTES, self.lost_bytes.to_string());
+        }
+        if let Some(expires) = self.certificate_expires {
+            header::set(heartbeat, header::CERTIFICATE_EXPIRES, expires.as_millis().to_string());
         }
         for (name, holds) in [(header::LACKS_INODES, self.lacks_inodes), (header::LACKS_BUS, self.lacks_bus)] {
             if holds {

@@ -21,12 +21,13 @@ use crate::data::audience::Audience;
 use crate::data::auth::Auth;
 use crate::data::batches::pulling_client;
 use crate::data::local::LocalDisks;
-use crate::data::node::{Node, log_troubles};
+use crate::data::node::{Node, watch};
 use crate::data::opening::Opening;
 use crate::data::serve::Service;
 use crate::node::engine::Engine;
 use crate::node::served::Served;
 use crate::node::start::StartError;
+use crate::tls::ServerTls;
 
 /// Replaces some of the [`Disks`](super::Disks) while the others run.
 #[doc(hidden)]
@@ -49,6 +50,7 @@ pub(super) struct Disk {
     pub(super) engine: Arc<Engine<Node>>,
     bus_work: BoxFuture<'static, ()>,
     folder: FolderName,
+    tls: Option<ServerTls>,
     end: Shutdown,
 }
 
@@ -144,7 +146,7 @@ impl DiskBay {
         let (engine, bus_work) = opening.open(&self.executor, &*self.settings.bus)?;
         let (stop, end) = Shutdown::new();
         self.stops().insert(id, stop);
-        Ok(Disk { id, engine, bus_work, folder, end })
+        Ok(Disk { id, engine, bus_work, folder, tls: self.settings.tls.clone(), end })
     }
 
     /// Lets a disk answer requests, as one of `count`.
@@ -181,8 +183,8 @@ impl DiskBay {
 
 impl Disk {
     pub(super) async fn run(self) {
-        let Self { engine, bus_work, folder, end, .. } = self;
-        let watching = smol::future::or(end.requested(), log_troubles(&engine, &folder));
+        let Self { engine, bus_work, folder, tls, end, .. } = self;
+        let watching = smol::future::or(end.requested(), watch(&engine, &folder, tls.as_ref()));
         Arc::clone(&engine).run(bus_work, Box::pin(watching)).await;
         engine.own.background_jobs.close();
     }
