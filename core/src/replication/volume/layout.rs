@@ -8,6 +8,7 @@ use alloc::{format, vec};
 use serde::Deserialize;
 
 use super::driver::{FileError, Files, read_file};
+use super::xl_meta;
 use crate::base::json::lenient;
 use crate::replication::settings::{Notes, State};
 
@@ -30,10 +31,13 @@ pub const DISABLED_FORMAT: &str = concat!(
     "\n"
 );
 
-/// MinIO keeps this file on a replaced disk until that has all its shards.
+/// MinIO creates this file on a replaced disk, and records in it how far it has filled the disk.
 const HEALING_FILE: &str = ".minio.sys/buckets/.healing.bin";
 
 const MAX_FORMAT_BYTES: usize = 1 << 20;
+
+/// The file names all buckets.
+const MAX_HEALING_BYTES: usize = 64 << 20;
 
 /// MinIO allows 16 disks in a set.
 pub(super) const MAX_SET_SIZE: usize = 32;
@@ -95,6 +99,14 @@ struct ErasureFormat {
     this: String,
     /// The IDs of the disks in each set of this disk's pool.
     sets: Vec<Vec<String>>,
+}
+
+/// The content of [`HEALING_FILE`], in MessagePack. Older releases have no flag, and delete the file instead.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Healing {
+    finished: bool,
+    items_failed: u64,
 }
 
 /// A directory with a format that can be read.
@@ -190,7 +202,7 @@ impl Layout {
         for ids in pools.into_iter().flatten() {
             let disks = ids.iter().enumerate().filter_map(|(position, id)| {
                 let index = present.remove(id)?;
-                Some(Disk { index, position, is_healing: files.open(index, HEALING_FILE).is_ok() })
+                Some(Disk { index, position, is_healing: is_healing(files, index) })
             });
             self.sets.push(ErasureSet { size: ids.len(), disks: disks.collect() });
         }
@@ -235,6 +247,13 @@ impl FormatFile {
 
 fn single_disk(index: usize) -> ErasureSet {
     ErasureSet { size: 1, disks: vec![Disk { index, position: 0, is_healing: false }] }
+}
+
+/// MinIO also calls a healing finished if it has given up on some objects. The disk then lacks objects that were never deleted.
+fn is_healing(files: &dyn Files, index: usize) -> bool {
+    let Some(read) = read_file(files, index, HEALING_FILE, MAX_HEALING_BYTES).transpose() else { return false };
+    let healing = read.ok().and_then(|bytes| xl_meta::parse::<Healing>(&bytes)).unwrap_or_default();
+    !healing.finished || healing.items_failed > 0
 }
 
 /// Returns `None` if MinIO has never used the directory.
