@@ -6,8 +6,11 @@ pub(crate) mod activity;
 mod ciphers;
 mod files;
 pub(crate) mod freeing;
+mod processes;
+mod readers;
 pub(crate) mod record;
 mod transport;
+pub(crate) mod usage;
 
 use std::path::PathBuf;
 use std::sync::Arc;

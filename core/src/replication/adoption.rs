@@ -4,6 +4,7 @@
 //! how far that has come.
 
 mod left_behind;
+mod space;
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -11,6 +12,7 @@ use alloc::string::String;
 use serde::{Deserialize, Serialize};
 
 pub use self::left_behind::{Collector, Item, LeftBehind, MAX_ITEMS};
+pub use self::space::{FileSystem, ImportedVersions, SpacePlan};
 
 const RECORD_FORMAT: u32 = 1;
 
@@ -64,7 +66,7 @@ pub struct Record {
 /// What a start finds in its directories.
 #[derive(Debug, Clone, Default)]
 pub struct Found {
-    /// It has an entry for each directory with MinIO's files.
+    /// It has an entry for each directory with MinIO's files. A disk that fails is left out, because it says nothing about MinIO.
     pub activity: Activity,
     /// Whether one of these directories is not a disk of the store yet.
     pub has_new_disk: bool,

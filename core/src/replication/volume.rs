@@ -62,7 +62,7 @@ use self::layout::{ErasureSet, Format, Layout};
 use self::listing::History;
 pub use self::memory::MemoryFiles;
 use self::reader::Reader;
-pub use self::survey::Survey;
+pub use self::survey::{KeySize, Survey, VersionSize};
 pub use self::users::unpack_users;
 use self::version::{NULL_ID, State, Version};
 use self::vote::Chosen;

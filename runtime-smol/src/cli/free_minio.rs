@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use lode_core::replication::Tally;
 use lode_core::replication::adoption::{Activity, LeftBehind, Record};
 use lode_core::replication::import::{IfAbsent, KeptBecause, OldFiles, Options};
+use lode_core::replication::volume::Survey;
 use lode_core::s3::client::{BoxFuture, Error};
 use serde::Serialize;
 
@@ -18,10 +19,11 @@ use crate::server::all_in_one::disk_in;
 use crate::startup::args::FreeMinioArgs;
 use crate::startup::failure::Failure;
 use crate::startup::name::for_people;
-use crate::startup::output::{Output, to_json};
+use crate::startup::output::{Output, remark, to_json};
 use crate::startup::progress::{Counting, counted, size};
 use crate::startup::{directory_pattern, open_files};
 use crate::volume::freeing::{self, Freeing};
+use crate::volume::usage::Leftovers;
 use crate::volume::{LocalVolume, VolumeOptions, record};
 
 /// Nothing is copied, so a batch needs no room. A smaller one only frees space sooner.
@@ -29,8 +31,6 @@ const MAX_BATCH_BYTES: u64 = 4 << 30;
 
 /// Without `--json` or `--dry-run`, this many keys of each kind are named.
 const MAX_EXAMPLES: u64 = 20;
-
-const QUESTION: &str = "Delete MinIO's files? MinIO cannot be started afterwards, so there is no rollback.";
 
 /// The lines that `--json` prints.
 #[derive(Serialize)]
@@ -49,7 +49,7 @@ enum Line<'a> {
     Report(&'a Counts),
 }
 
-/// Numbers of object keys, except for the bytes.
+/// Numbers of object keys, except for the bytes and the leftovers.
 #[derive(Default, Serialize)]
 struct Counts {
     dry_run: bool,
@@ -59,6 +59,8 @@ struct Counts {
     left_behind: u64,
     changed: u64,
     unverified: u64,
+    #[serde(flatten)]
+    leftovers: Leftovers,
 }
 
 struct Run<'a> {
@@ -89,14 +91,14 @@ pub(super) async fn run(args: &FreeMinioArgs, output: Output) -> Result<(), Fail
         output.answer(&line, &to_json(&Line::LeftBehind { message: item.to_string() }))?;
     }
     if !args.yes && !args.dry_run {
-        confirm(QUESTION)?;
+        confirm(&question(&survey(&local, "counting MinIO's objects", output)))?;
     }
     // Reading an object back does not read its parity, or its other copies.
     let route = Route::Via(ApiServers::new(&args.common.cluster));
     scrub::require_intact(&route, &destination.data_servers(), output).await?;
 
     let mut run = Run {
-        freeing: if args.dry_run { None } else { Some(Freeing::begin(&local, &activity)?) },
+        freeing: if args.dry_run { None } else { Some(begin_freeing(&local, &activity, output)?) },
         accepted: &record.accepted,
         counts: Counts { dry_run: args.dry_run, ..Counts::default() },
         bar: Counting::without_end(output, "verifying", "objects"),
@@ -104,10 +106,11 @@ pub(super) async fn run(args: &FreeMinioArgs, output: Output) -> Result<(), Fail
     };
     let if_absent = if args.also_changed { IfAbsent::Free } else { IfAbsent::Keep };
     let freed = Box::pin(local.import(destination.store, Options::default()).free(if_absent, &mut run)).await;
-    let Run { counts, bar, .. } = run;
+    let Run { mut counts, bar, .. } = run;
     drop(bar);
     let skipped =
         freed.map_err(|error| Failure::Incomplete(format!("{error}. Nothing is lost: run the command again")))?;
+    counts.leftovers = Leftovers::measure(&local.directories());
     output.answer(&counts.describe(), &to_json(&Line::Report(&counts)))?;
     let mut failed = skipped.iter().filter(|bucket| !record.accepted.has_key(&bucket.source, ""));
     if let Some((bucket, error)) = failed.find_map(|bucket| Some((&bucket.source, bucket.error.as_ref()?))) {
@@ -148,16 +151,42 @@ fn require_unchanged(local: &LocalVolume, record: &Record, output: Output) -> Re
     if activity.is_unchanged_since(&record.activity) {
         return Ok(activity);
     }
-    let bar = Counting::without_end(output, "checking that MinIO has not written", "versions");
-    let surveyed = local.volume.survey(&mut |versions| {
-        bar.done(versions);
-        true
-    });
-    if surveyed.is_some_and(|surveyed| surveyed.fingerprint == record.fingerprint) {
+    if survey(local, "checking that MinIO has not written", output).fingerprint == record.fingerprint {
         return Ok(activity);
     }
     let message = "MinIO has written since the adoption, or has disks that were missing then, so nothing was deleted: restart the server with --adopt-minio=again";
     Err(Failure::Refused { status: 409, code: "minio_has_written".to_owned(), message: message.to_owned() })
+}
+
+fn survey(local: &LocalVolume, label: &str, output: Output) -> Survey {
+    let bar = Counting::without_end(output, label, "versions");
+    let surveyed = local.volume.survey(&mut |versions| {
+        bar.done(versions);
+        true
+    });
+    surveyed.unwrap_or_else(|| unreachable!("nothing ends the survey"))
+}
+
+/// Which keys must stay is known only once they have been read back, so the count is an upper limit.
+fn question(surveyed: &Survey) -> String {
+    format!(
+        "Delete MinIO's files of up to {} ({} on its disks)? MinIO cannot be started afterwards, so there is no rollback.",
+        counted(surveyed.keys, "object", "objects"),
+        size(surveyed.stored_bytes)
+    )
+}
+
+fn begin_freeing(local: &LocalVolume, activity: &Activity, output: Output) -> Result<Freeing, Failure> {
+    let freeing = Freeing::begin(local, activity)?;
+    let mut is_announced = output.is_json() || output.is_quiet();
+    freeing.watch_for_minio(&mut |left| {
+        if !is_announced {
+            remark(&format!("Watching for {} s whether MinIO still uses its disks", left.as_secs() + 1));
+            is_announced = true;
+        }
+        true
+    })?;
+    Ok(freeing)
 }
 
 impl Counts {
@@ -173,6 +202,9 @@ impl Counts {
             if count > 0 {
                 text += &format!("Kept those of {} {reason}.\n", objects(count));
             }
+        }
+        for advice in self.leftovers.advice() {
+            text += &format!("{advice}.\n");
         }
         text
     }

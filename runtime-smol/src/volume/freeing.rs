@@ -1,14 +1,16 @@
 //! Deletes MinIO's files, once [the core](lode_core::replication::import::OldFiles) has found their objects to be safe in Lode.
 //!
-//! Before the first deletion, MinIO is disabled on every disk. Before each batch, the names of its files are stored on every disk,
-//! so that the next run can complete a batch that was interrupted.
+//! Before the first deletion, MinIO is watched, and then disabled on every disk. Before each batch, the names of its files are stored on
+//! every disk, so that the next run can complete a batch that was interrupted.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Write as _};
+use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread;
+use std::time::Duration;
 
 use lode_core::replication::adoption::Activity;
 use lode_core::replication::volume::{
@@ -75,6 +77,23 @@ impl Freeing {
             freeing.complete_interrupted_batch()?;
         }
         Ok(freeing)
+    }
+
+    /// Makes sure that MinIO has stopped. Call this before [`free`](Self::free). Returns `false` if `goes_on` has ended the wait.
+    ///
+    /// `goes_on` is called several times a second, with the time that is left.
+    ///
+    /// # Errors
+    /// If MinIO is running.
+    pub(crate) fn watch_for_minio(&self, goes_on: &mut dyn FnMut(Duration) -> bool) -> Result<bool, Failure> {
+        let Some(activity) = &self.activity else { return Ok(true) };
+        // The files are read before the watch begins, which would take this process for MinIO.
+        let formats = self.directories.iter().map(|directory| read_format(directory)).collect::<Result<Vec<_>, _>>()?;
+        let renew_formats = || {
+            let mut disks = self.directories.iter().zip(&formats);
+            disks.try_for_each(|(directory, format)| write_durably(&directory.join(FORMAT_FILE), format))
+        };
+        activity::watch_closely(&self.directories, activity, renew_formats, goes_on)
     }
 
     /// Deletes the files of these keys on all disks. This blocks.
@@ -159,10 +178,13 @@ fn disable_minio(directory: &Path) -> Result<(), Failure> {
     if is_disabled(directory) {
         return Ok(());
     }
+    write_durably(&directory.join(SAVED_FORMAT_FILE), &read_format(directory)?)?;
+    write_durably(&directory.join(FORMAT_FILE), DISABLED_FORMAT.as_bytes())
+}
+
+fn read_format(directory: &Path) -> Result<Vec<u8>, Failure> {
     let path = directory.join(FORMAT_FILE);
-    let format = fs::read(&path).map_err(|error| Failure::Local { action: "read", path: path.clone(), error })?;
-    write_durably(&directory.join(SAVED_FORMAT_FILE), &format)?;
-    write_durably(&path, DISABLED_FORMAT.as_bytes())
+    fs::read(&path).map_err(|error| Failure::Local { action: "read", path, error })
 }
 
 fn forget_batch(directory: &Path) -> Result<(), Failure> {
@@ -173,7 +195,7 @@ fn forget_batch(directory: &Path) -> Result<(), Failure> {
     }
 }
 
-/// Replaces a file in one step.
+/// Replaces a file in one step. It keeps its permissions, and its owner if this user may do that, so that MinIO can still read it.
 fn write_durably(path: &Path, content: &[u8]) -> Result<(), Failure> {
     let temporary = path.with_file_name("lode-temporary");
     let write = || {
@@ -181,6 +203,10 @@ fn write_durably(path: &Path, content: &[u8]) -> Result<(), Failure> {
         _ = fs::remove_file(&temporary);
         let mut file = File::create_new(&temporary)?;
         file.write_all(content)?;
+        if let Some(old) = fs::symlink_metadata(path).ok().filter(fs::Metadata::is_file) {
+            _ = file.set_permissions(old.permissions());
+            _ = fchown(&file, Some(old.uid()), Some(old.gid()));
+        }
         file.sync_all()?;
         fs::rename(&temporary, path)?;
         File::open(path.parent().unwrap_or(path))?.sync_all()

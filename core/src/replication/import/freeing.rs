@@ -22,6 +22,9 @@ use crate::s3::client::{BoxFuture, Error, Listed, Remote};
 /// Each batch costs a few syncs on every disk.
 const MAX_BATCH_KEYS: usize = 1000;
 
+/// Even an empty version takes about this much space in the catalog, and with each copy.
+const VERSION_OVERHEAD_BYTES: u64 = 2048;
+
 /// The pause doubles with each attempt.
 const FIRST_REDUNDANCY_PAUSE: Duration = Duration::from_millis(20);
 
@@ -60,7 +63,8 @@ pub trait OldFiles: Send {
     /// Whether an adoption has left out a version of the key, or its whole bucket.
     fn is_left_behind(&self, bucket: &str, key: &str) -> bool;
 
-    /// A batch ends when its objects have this size. They need room on the disks until the batch is freed.
+    /// The limit for the size of a batch's objects, which need room on the disks until the batch is freed. A larger key is a batch of
+    /// its own.
     fn max_batch_bytes(&self) -> u64;
 
     /// Deletes the files of these keys. Once it has begun, a later run must complete the deletion.
@@ -75,6 +79,13 @@ struct SourceKey {
     key: String,
     history: Vec<Listed>,
     is_left_behind: bool,
+}
+
+impl SourceKey {
+    fn needed_bytes(&self) -> u64 {
+        let tally = Tally::count_source(&self.history);
+        tally.bytes.saturating_add(tally.versions * VERSION_OVERHEAD_BYTES)
+    }
 }
 
 impl Import {
@@ -121,8 +132,17 @@ impl Import {
     ) -> Result<(), Error> {
         let bucket = &source.name;
         let mut histories = Histories::new(source, "", None);
+        let mut next = next_key(&mut histories, bucket, old_files).await?;
         loop {
-            let batch = next_batch(&mut histories, bucket, old_files).await?;
+            let mut batch = Vec::new();
+            let mut bytes_left = old_files.max_batch_bytes();
+            while batch.len() < MAX_BATCH_KEYS
+                && let Some(key) = next.take_if(|key| batch.is_empty() || key.needed_bytes() <= bytes_left)
+            {
+                bytes_left = bytes_left.saturating_sub(key.needed_bytes());
+                batch.push(key);
+                next = next_key(&mut histories, bucket, old_files).await?;
+            }
             if batch.is_empty() {
                 return Ok(());
             }
@@ -148,22 +168,14 @@ impl Import {
     }
 }
 
-async fn next_batch(
+async fn next_key(
     histories: &mut Histories<'_>,
     bucket: &str,
     old_files: &mut dyn OldFiles,
-) -> Result<Vec<SourceKey>, Error> {
-    let mut batch = Vec::new();
-    let mut bytes_left = old_files.max_batch_bytes().max(1);
-    while batch.len() < MAX_BATCH_KEYS
-        && bytes_left > 0
-        && let Some(key) = histories.peek().await?.map(String::from)
-    {
-        let history = histories.take(&key).await?;
-        bytes_left = bytes_left.saturating_sub(Tally::count_source(&history).bytes);
-        batch.push(SourceKey { is_left_behind: old_files.is_left_behind(bucket, &key), key, history });
-    }
-    Ok(batch)
+) -> Result<Option<SourceKey>, Error> {
+    let Some(key) = histories.peek().await?.map(String::from) else { return Ok(None) };
+    let history = histories.take(&key).await?;
+    Ok(Some(SourceKey { is_left_behind: old_files.is_left_behind(bucket, &key), key, history }))
 }
 
 /// Returns why the key must stay, or `None` if it may be freed. Fails if other keys would fail too.

@@ -1,6 +1,7 @@
 //! Walks through a whole volume to measure it, and to tell later whether MinIO has written to it.
 
 use alloc::string::String;
+use alloc::vec::Vec;
 
 use sha2::{Digest as _, Sha256};
 
@@ -17,8 +18,29 @@ pub struct Survey {
     ///
     /// It is stored with an adoption, so later releases must compute it in the same way.
     pub fingerprint: String,
+    /// The number of object keys.
+    pub keys: u64,
     /// The size of the objects' shards on all disks together.
     pub stored_bytes: u64,
+}
+
+/// What an import has to store for one object key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KeySize {
+    pub key: String,
+    /// The versions that can be read.
+    pub versions: Vec<VersionSize>,
+    /// Whether all its versions can be read. Otherwise its files are never freed.
+    pub is_readable: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VersionSize {
+    pub id: String,
+    /// The sizes after decompression. A delete marker has no parts.
+    pub part_sizes: Vec<u64>,
+    /// The size of its headers and tags.
+    pub metadata_bytes: u64,
 }
 
 /// Each value is hashed with its length, so that two different sequences of values cannot give the same bytes.
@@ -55,6 +77,7 @@ impl Volume {
     pub fn survey(&self, goes_on: &mut dyn FnMut(u64) -> bool) -> Option<Survey> {
         let mut fingerprint = Fingerprint::default();
         let mut stored_bytes: u64 = 0;
+        let mut keys = 0;
         let mut versions = 0;
         for bucket in &self.buckets {
             fingerprint.add(bucket);
@@ -68,6 +91,7 @@ impl Volume {
                 for object in history.iter().filter_map(|chosen| chosen.version.object()) {
                     stored_bytes = stored_bytes.saturating_add(bytes_on_disks(object));
                 }
+                keys += 1;
                 versions += history.len() as u64;
                 if !goes_on(versions) {
                     return None;
@@ -75,7 +99,38 @@ impl Volume {
             }
         }
         users::walk(&self.reader, &mut |key, history| fingerprint.add_key(key, history));
-        Some(Survey { fingerprint: hex::text(&fingerprint.0.finalize()), stored_bytes })
+        Some(Survey { fingerprint: hex::text(&fingerprint.0.finalize()), keys, stored_bytes })
+    }
+
+    /// The names of the buckets, in the order in which they are imported.
+    pub fn bucket_names(&self) -> impl Iterator<Item = &str> {
+        self.buckets.iter().map(String::as_str)
+    }
+
+    /// Reads the metadata of a bucket's keys, in ascending order.
+    pub fn key_sizes<'a>(&'a self, bucket: &'a str) -> impl Iterator<Item = KeySize> + 'a {
+        let mut listing = self.reader.listing(bucket, "", "");
+        core::iter::from_fn(move || {
+            let (key, history) = self.reader.next_key(&mut listing)?;
+            Some(self.measure(bucket, key, &history))
+        })
+    }
+
+    fn measure(&self, bucket: &str, key: String, history: &History) -> KeySize {
+        let mut versions = Vec::new();
+        for chosen in history.iter() {
+            let Ok(opened) = self.reader.open_version(bucket, &key, chosen) else { continue };
+            let mut size = VersionSize { id: chosen.version.id.clone(), part_sizes: Vec::new(), metadata_bytes: 0 };
+            if let Some(object) = opened {
+                let description = object.description;
+                let header_bytes: usize =
+                    description.headers.0.iter().map(|(name, value)| name.len() + value.len()).sum();
+                size.metadata_bytes = (header_bytes + description.tags.len()) as u64;
+                size.part_sizes = description.part_sizes;
+            }
+            versions.push(size);
+        }
+        KeySize { key, is_readable: versions.len() == history.len(), versions }
     }
 }
 

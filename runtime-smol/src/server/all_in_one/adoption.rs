@@ -5,9 +5,12 @@
 
 mod import;
 mod progress;
+mod space;
 
 use std::path::PathBuf;
+use std::time::Duration;
 
+use lode_core::data_server::disk_set::Content;
 use lode_core::replication::adoption::{Activity, Found, Record, Refusal, Request, Start, decide};
 use lode_core::replication::volume::Survey;
 use lode_core::s3::client::Credentials;
@@ -52,8 +55,17 @@ pub(super) struct Context<'a> {
 pub(super) fn prepare(context: Context<'_>, surveyed: &[SurveyedDir]) -> Result<Prepared, Stop> {
     // A directory that has failed or hangs must not be touched again.
     let record = record::read(surveyed.iter().filter(|found| found.file.is_some()).map(|found| found.dir.path()))?;
-    let with_minio: Vec<_> = surveyed.iter().filter(|found| found.has_minio_data).collect();
-    let directories: Vec<_> = with_minio.iter().map(|found| found.dir.path().to_owned()).collect();
+    // But an import that is under way needs every disk that it can still read.
+    let is_under_way = record.as_ref().is_some_and(|record| !record.is_complete);
+    let is_usable = |found: &&SurveyedDir| is_under_way || found.folder.content != Content::Failing;
+    let with_minio: Vec<_> = surveyed.iter().filter(|found| found.has_minio_data).filter(is_usable).collect();
+    let mut directories: Vec<_> = with_minio.iter().map(|found| found.dir.path().to_owned()).collect();
+    if record.as_ref().is_some_and(|record| record.is_complete) {
+        // Files that cannot be read would look as if MinIO had changed them.
+        for directory in directories.extract_if(.., |directory| activity::has_read_errors(directory)) {
+            tracing::warn!("MinIO's files in {} cannot be read: check that disk", directory.display());
+        }
+    }
     let new_disk = with_minio.iter().find(|found| found.file.is_none() && found.lock.is_none());
     let found = Found {
         activity: activity::read(&directories),
@@ -101,12 +113,16 @@ fn prepare_import(context: Context<'_>, directories: &[PathBuf], record: Record)
 }
 
 fn await_quiet(context: Context<'_>, local: &LocalVolume) -> Result<Activity, Stop> {
+    activity::await_quiet(&local.directories(), &mut report_wait(context))?.ok_or(Stop::Signal)
+}
+
+/// Returns a function that shows how long a wait for MinIO still takes, and tells whether to go on with it.
+fn report_wait(context: Context<'_>) -> impl FnMut(Duration) -> bool {
     let mut reporter = Reporter::new(context.status);
-    let quiet = activity::await_quiet(&local.directories(), &mut |left| {
+    move |left: Duration| {
         reporter.report(|| format!("making sure that MinIO has stopped, for {} more seconds", left.as_secs() + 1));
         !context.process.shutdown.is_requested()
-    });
-    quiet?.ok_or(Stop::Signal)
+    }
 }
 
 /// MinIO has run since the adoption. If clients have written through it, serving would hide their changes.
@@ -125,6 +141,10 @@ fn check_for_writes(
             return Ok(Prepared(Work::Serve(Some(record))));
         }
     };
+    // MinIO cannot have started with the other disks either, whose format files are missing or damaged.
+    if local.volume.is_disabled() && !found.has_new_disk {
+        return Ok(Prepared(Work::Serve(Some(record))));
+    }
     let Survey { fingerprint, .. } = survey(&local, context.status, &context.process.shutdown)?;
     if fingerprint != record.fingerprint {
         let options = &context.args.adoption;
@@ -152,7 +172,7 @@ fn check_for_writes(
         record.fingerprint = fingerprint;
         record.has_ignored_changes = true;
     }
-    record.activity = found.activity;
+    record.activity.0.extend(found.activity.0);
     record.advance();
     Ok(Prepared(Work::Serve(Some(record))))
 }

@@ -2,14 +2,13 @@
 //!
 //! Every step can be repeated, so the next start resumes an import that was interrupted at any point.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
 use async_io::Timer;
 use futures::FutureExt as _;
-use lode_core::redundancy::erasure::Redundancy;
 use lode_core::replication::adoption::{Activity, Collector, Item, LeftBehind, Record};
 use lode_core::replication::import::{IfAbsent, Import, KeptBecause, OldFiles, Options, Report};
 use lode_core::replication::settings::State;
@@ -22,16 +21,18 @@ use lode_smol::outbound::S3Transport;
 use smol::future::or;
 
 use super::progress::ImportProgress;
-use super::{Context, Stop, credentials, save_record, survey};
+use super::space::{self, Source, StoreSpace};
+use super::{Context, Stop, credentials, report_wait, save_record, survey};
 use crate::server::all_in_one::folder::{Dir, LEFT_BEHIND};
 use crate::server::all_in_one::ports::Ports;
 use crate::server::all_in_one::start::Started;
 use crate::server::all_in_one::{api_server, systemd};
 use crate::startup::failure::Failure;
 use crate::startup::name::for_people;
-use crate::startup::progress::{counted, size};
+use crate::startup::progress::counted;
 use crate::startup::serve::start_failed;
 use crate::volume::freeing::{self, Freeing};
+use crate::volume::usage::Leftovers;
 use crate::volume::{LocalVolume, activity};
 
 /// The log names this many of the things that are left behind. The file names all.
@@ -68,7 +69,7 @@ enum Outcome {
 /// The store that is imported into.
 struct Target<'a> {
     dirs: Vec<Dir>,
-    form: Redundancy,
+    space: StoreSpace,
     store: Store,
     can_encrypt: bool,
     progress: &'a ImportProgress,
@@ -93,9 +94,9 @@ impl Adoption {
         let progress = ImportProgress::new(Collector::new(host.clone()));
         let endpoint = Endpoint { is_https: false, host, region: None, addressing: Addressing::Path };
         let store = Store::new(transport.clone(), endpoint, Some(credentials(&started.root.key)));
-        let target = Target {
+        let mut target = Target {
             dirs: started.store.dirs(),
-            form: started.redundancy.unwrap_or(Redundancy::Copies(context.settings.copies(&started.store).most())),
+            space: StoreSpace::new(context, started),
             store: store.under(PREFIX.trim_end_matches('/')),
             can_encrypt: context.settings.encryption_keys.is_some(),
             progress: &progress,
@@ -107,13 +108,14 @@ impl Adoption {
             let interrupted = context.process.shutdown.requested().map(|()| Err(Stop::Signal));
             let importing = async {
                 await_disks(&readiness, target.dirs.len()).await;
+                target.space.disks = readiness.data_servers();
                 or(Box::pin(self.import(context, &target)), progress.show(context.status, &transport)).await
             };
             let outcome = smol::block_on(or(interrupted, importing));
             stop_server.request();
             outcome
-        })?;
-        if outcome == Outcome::AwaitsConsent {
+        });
+        if outcome.map_err(|stop| self.explain_full_disks(stop, &target))? == Outcome::AwaitsConsent {
             return Err(self.wait_for_operator(context, &target.dirs));
         }
         Ok(())
@@ -137,11 +139,14 @@ impl Adoption {
         let plan = planning.plan(&mut watcher).await.map_err(|error| stopped(&error))?;
         target.progress.state().planned = plan.total();
         target.progress.state().collector.add_report(&plan);
-        self.check_space(target, &plan, surveyed.stored_bytes)?;
+        self.check_space(context, target, &plan).await?;
 
         let import = self.import_into(target, Options::default());
         if let Some(freeing) = freeing.as_mut().filter(|_| self.frees) {
             let Some(left_behind) = self.accepted_list(target)? else { return Ok(Outcome::AwaitsConsent) };
+            if !freeing.watch_for_minio(&mut report_wait(context))? {
+                return Err(Stop::Signal);
+            }
             tracing::warn!("MinIO's files are deleted as they are imported. There is no rollback to MinIO");
             target.progress.state().mode = None;
             let mut files = FreedFiles { freeing, left_behind: &left_behind, target };
@@ -215,24 +220,34 @@ impl Adoption {
         Ok(if needs_consent { None } else { Some(list) })
     }
 
-    fn check_space(&self, target: &Target<'_>, plan: &Report, minio_bytes: u64) -> Result<(), Failure> {
-        let needed = target.on_disks(plan.total().missing_bytes);
-        let free = target.free_bytes();
-        if needed <= free || (self.frees && needed <= free.saturating_add(minio_bytes)) {
+    async fn check_space(&self, context: Context<'_>, target: &Target<'_>, plan: &Report) -> Result<(), Stop> {
+        let planned = plan.total();
+        if planned.missing == 0 || target.space.empty_plan().surely_fits(&planned) {
             return Ok(());
         }
-        let remedy = if self.frees {
-            format!("Freeing MinIO's files adds only {}. Add disks", size(minio_bytes))
-        } else {
-            "Add disks, or start with --adopt-minio=free, which deletes MinIO's files as it goes. There is then no rollback to MinIO"
-                .to_owned()
-        };
-        Err(Failure::Usage(format!(
-            "there is not enough space to adopt MinIO's data: with {:#} it needs {}, and {} are free. {remedy}",
-            target.form,
-            size(needed),
-            size(free)
-        )))
+        let left_behind = target.progress.state().collector.list().map_err(|cause| stopped(&cause))?;
+        let source = Source { local: &self.local, left_behind: &left_behind, frees: self.frees };
+        let space_plan = target.space.plan(context, source, &target.store).await?;
+        if space_plan.lacking_bytes() == 0 {
+            return Ok(());
+        }
+        let message = target.space.explain(&space_plan, source);
+        // The plan errs on the safe side, to keep the way back to MinIO open. Once that is closed, an attempt can only help.
+        if self.local.volume.is_disabled() {
+            tracing::warn!("the adoption goes on as far as it can, although {message}");
+            return Ok(());
+        }
+        Err(Failure::Usage(message).into())
+    }
+
+    /// Full disks make an import fail in many ways, and few of those errors name the cause.
+    fn explain_full_disks(&self, stop: Stop, target: &Target<'_>) -> Stop {
+        let Stop::Failed(failure @ (Failure::Start(_) | Failure::Local { .. })) = &stop else { return stop };
+        if target.space.empty_plan().room_for_any_objects() > 0 {
+            return stop;
+        }
+        let remedy = space::remedy(&self.local, self.frees);
+        Failure::Start(format!("{failure}. The disks are full, but nothing is lost. {remedy}")).into()
     }
 
     /// Keeps the process alive, so that a supervisor does not repeat the import again and again.
@@ -282,19 +297,9 @@ impl Adoption {
             "MinIO's files are untouched. When you no longer want to go back, delete them with `lode free-minio`"
         };
         tracing::info!("the adoption is complete: {buckets} and the users are imported{left_behind}. {old_files}");
-    }
-}
-
-impl Target<'_> {
-    /// The space that objects of this size take on all disks together.
-    fn on_disks(&self, object_bytes: u64) -> u64 {
-        object_bytes.div_ceil(self.form.needed() as u64).saturating_mul(self.form.servers() as u64)
-    }
-
-    /// Directories on the same file system share its space.
-    fn free_bytes(&self) -> u64 {
-        let by_device: BTreeMap<_, _> = self.dirs.iter().map(|dir| (dir.device(), dir.space().free_bytes)).collect();
-        by_device.values().sum()
+        for advice in Leftovers::measure(&self.local.directories()).advice() {
+            tracing::info!("{advice}");
+        }
     }
 }
 
@@ -303,10 +308,9 @@ impl OldFiles for FreedFiles<'_> {
         self.left_behind.has_key(bucket, key)
     }
 
-    /// A batch may exceed this by one key, and small objects take more room as copies. So it uses only a small part of the space.
+    /// The API server learns of freed space only with the next heartbeat, so a batch uses a small part of it.
     fn max_batch_bytes(&self) -> u64 {
-        let room = self.target.free_bytes() / self.target.form.servers() as u64;
-        (room / 4).min(MAX_BATCH_BYTES)
+        (self.target.space.empty_plan().room_for_any_objects() / 4).min(MAX_BATCH_BYTES)
     }
 
     fn free<'a>(&'a mut self, bucket: &'a str, keys: Vec<String>) -> BoxFuture<'a, Result<(), Error>> {
@@ -330,6 +334,6 @@ async fn await_disks(readiness: &Readiness, disks: usize) {
     or(joined, Timer::after(JOIN_TIMEOUT).map(drop)).await;
 }
 
-fn stopped(cause: &impl std::fmt::Display) -> Failure {
+pub(super) fn stopped(cause: &impl std::fmt::Display) -> Failure {
     Failure::Start(for_people(&format!("the adoption has stopped: {cause}. The next start resumes it")))
 }
