@@ -15,15 +15,16 @@ use smol_str::SmolStr;
 pub use self::access::{Access, AccessError, Level, Right, Rights};
 pub use self::metrics::{MetricsScope, MetricsScopeError};
 use crate::base::time::WallTime;
+use crate::object::event::SSO_PREFIX;
 
 /// The maximum length of an access key's name.
 pub const MAX_KEY_NAME_CHARACTERS: usize = 100;
 
 /// The ID of an access key, which is not secret: 3 to 128 bytes of letters and digits in any script, single spaces between them,
-/// and the characters `.-_@+`.
+/// and ASCII punctuation.
 ///
-/// This excludes the characters that separate the parts of a signature or an ACL, and the wildcards of policies. Only the root
-/// key may have other characters, because the catalog never stores its ID.
+/// This excludes the comma, which separates the parts of a signature, the wildcards and variables of policies, and the prefix with
+/// which logs name single sign-on users. Only the root key may have another ID, because the catalog never stores it.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KeyId(SmolStr);
 
@@ -150,7 +151,9 @@ impl fmt::Debug for SecretKey {
 /// Which part of an access key is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum AccessKeyError {
-    #[error("an access key ID must have 3 to 128 letters, digits, single inner spaces and the characters . - _ @ +")]
+    #[error(
+        "an access key ID must have 3 to 128 letters, digits, single inner spaces and ASCII punctuation, without , * ? ${{ or a leading sso:"
+    )]
     Id,
     #[error("a secret key must have 8 to 1024 bytes, no control characters, and no space at its start or end")]
     Secret,
@@ -172,10 +175,11 @@ impl FromStr for KeyId {
     type Err = AccessKeyError;
 
     fn from_str(text: &str) -> Result<Self, AccessKeyError> {
-        let is_allowed = |character: char| character.is_alphanumeric() || ".-_@+".contains(character);
+        let is_allowed = |character: char| character.is_alphanumeric() || character.is_ascii_punctuation();
         // A space at either end, or two spaces in a row, make an empty word.
         let is_word = |word: &str| !word.is_empty() && word.chars().all(is_allowed);
-        if (3..=128).contains(&text.len()) && text.split(' ').all(is_word) {
+        let is_reserved = text.contains([',', '*', '?']) || text.contains("${") || text.starts_with(SSO_PREFIX);
+        if (3..=128).contains(&text.len()) && text.split(' ').all(is_word) && !is_reserved {
             Ok(Self(SmolStr::new(text)))
         } else {
             Err(AccessKeyError::Id)

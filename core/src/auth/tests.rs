@@ -110,7 +110,7 @@ fn irregular_fields_of_tokens() {
 
     let plain: Value = PLAIN.parse().unwrap();
     assert_eq!(open(&with_field(&plain, "/claims", json!(7))), open(&plain), "claims count only with a sign-in");
-    assert_eq!(open(&with_field(&plain, "/id", json!("root:key"))), None);
+    assert_eq!(open(&with_field(&plain, "/id", json!("root,key"))), None);
     let repeated = PLAIN.replace(r#"{"exp":7"#, r#"{"exp":1,"exp":7"#);
     assert_eq!(Token::open(&sign(&repeated), &store_secret()), open(&plain), "the last of two fields counts");
 }

@@ -108,7 +108,7 @@ pub struct Cause {
     pub request_id: Option<u64>,
 }
 
-/// Marks a name that comes from a single sign-on provider. The name of a local user has no colon.
+/// Marks a name that comes from a single sign-on provider. No access key ID begins with it.
 pub(crate) const SSO_PREFIX: &str = "sso:";
 
 impl Event {

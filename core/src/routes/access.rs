@@ -118,6 +118,12 @@ impl BasicLogin {
         Some(Self { id: id.to_string(), secret: secret.to_string() })
     }
 
+    /// The same login with its next colon as the separator, if it has one. The header does not show which colon ends the ID.
+    pub(crate) fn with_longer_id(&self) -> Option<Self> {
+        let (rest_of_id, secret) = self.secret.split_once(':')?;
+        Some(Self { id: alloc::format!("{}:{rest_of_id}", self.id), secret: secret.to_string() })
+    }
+
     /// Whether the client knows this secret. This takes the same time wherever the two differ.
     #[must_use]
     pub fn proves(&self, secret: &SecretKey) -> bool {

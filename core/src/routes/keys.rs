@@ -57,6 +57,9 @@ impl KeyResource {
             return Ok(Some(Self::All));
         }
         let Some(id) = path.strip_prefix(b"/keys/") else { return Ok(None) };
+        if id.contains(&b'/') {
+            return Err(AccessKeyError::Id.into());
+        }
         let id = unescape(id).map_err(|_| AccessKeyError::Id)?;
         let id = str::from_utf8(&id).map_err(|_| AccessKeyError::Id)?.parse()?;
         let query = str::from_utf8(query).map_err(|_| KeyResourceError::Change)?;

@@ -16,8 +16,8 @@
 //! that they store, so that they can read and change the ACLs of these.
 //!
 //! *Text format*, used for settings of buckets and for properties of objects:
-//! `owner=key/ID&READ=everybody&FULL_CONTROL=owner`. A text with anything else in it is not read, so that a release that
-//! knows less never allows more.
+//! `owner=key/ID&READ=everybody&FULL_CONTROL=owner`. In an ID, punctuation other than `.-_@+` is escaped as in a URL. A text
+//! with anything else in it is not read, so that a release that knows less never allows more.
 
 mod document;
 mod ownership;
@@ -34,6 +34,7 @@ pub use self::ownership::Ownership;
 use super::error::{ErrorCode, S3Error};
 use super::request::RequestHead;
 use crate::auth::access_key::KeyId;
+use crate::base::name::escape::unescape;
 
 /// The most grants that a list can have, as on Amazon S3.
 const MAX_GRANTS: usize = 100;
@@ -267,7 +268,16 @@ impl fmt::Display for User {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::BucketOwner => f.write_str("owner"),
-            Self::Key(id) => write!(f, "key/{id}"),
+            Self::Key(id) => {
+                f.write_str("key/")?;
+                id.as_str().chars().try_for_each(|character| {
+                    if character.is_ascii_punctuation() && !".-_@+".contains(character) {
+                        write!(f, "%{:02X}", u32::from(character))
+                    } else {
+                        write!(f, "{character}")
+                    }
+                })
+            }
         }
     }
 }
@@ -277,7 +287,11 @@ impl FromStr for User {
 
     fn from_str(text: &str) -> Result<Self, AclError> {
         match text.strip_prefix("key/") {
-            Some(id) => id.parse().map(Self::Key).map_err(|_| AclError),
+            Some(escaped) => {
+                let bytes = unescape(escaped.as_bytes()).map_err(|_| AclError)?;
+                let id = str::from_utf8(&bytes).map_err(|_| AclError)?;
+                id.parse().map(Self::Key).map_err(|_| AclError)
+            }
             None if text == "owner" => Ok(Self::BucketOwner),
             None => Err(AclError),
         }

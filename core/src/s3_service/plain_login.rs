@@ -3,6 +3,7 @@
 mod sessions;
 
 use alloc::borrow::ToOwned as _;
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
 
@@ -16,6 +17,9 @@ const MISSING_KEY_MESSAGE: &str =
     "this needs an access key: send its id and secret as user name and password (curl: --user ID:SECRET)";
 
 const WRONG_KEY_MESSAGE: &str = "the access key is unknown or disabled, or its secret is wrong";
+
+/// With Basic authentication, an ID may have this many colons. Each one costs a failed login another question to the catalog.
+const MAX_COLONS_IN_ID: usize = 5;
 
 /// How a client has tried to log in.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -31,7 +35,7 @@ impl Service {
             || Rejection::Unauthorized { is_missing: true, is_session: false, message: MISSING_KEY_MESSAGE.to_owned() };
         let authorization = request.authorization().ok_or_else(missing)?;
         if let Some(login) = BasicLogin::read(authorization) {
-            let outcome = self.authenticate(request, Proof::Password(&login)).await;
+            let outcome = Box::pin(self.authenticate_basic(request, login)).await;
             return self
                 .accept_or_reject(request, outcome, WRONG_KEY_MESSAGE, LoginMethod::AuthorizationHeader)
                 .await
@@ -58,6 +62,22 @@ impl Service {
         self.accept_or_reject(request, outcome, &message, LoginMethod::AuthorizationHeader)
             .await
             .inspect(arrival.note_login)
+    }
+
+    /// Both an ID and a secret can have colons, so this tries each way to split the header.
+    async fn authenticate_basic(&self, request: &Request<'_>, mut login: BasicLogin) -> Result<Login, S3Error> {
+        let mut error = S3Error::new(ErrorCode::SignatureDoesNotMatch);
+        for _ in 0..=MAX_COLONS_IN_ID {
+            match self.authenticate(request, Proof::Password(&login)).await {
+                Ok(login) => return Ok(login),
+                // While the catalog does not answer, a later split may still name a key that is known.
+                Err(failure) if failure.code() == ErrorCode::ServiceUnavailable => error = failure,
+                Err(_) => {}
+            }
+            let Some(next) = login.with_longer_id() else { break };
+            login = next;
+        }
+        Err(error)
     }
 
     /// Checks what was typed into the form of the console.

@@ -116,7 +116,7 @@ async function addUser(page, users) {
   };
   ask(
     { title: "Add a user", submit: "Add", action },
-    field("Name", title, "3 to 128 letters, digits, spaces and . - _ @ +"),
+    field("Name", title, "3 to 128 letters, digits, spaces and punctuation, except , * ?"),
     rights.shown,
   );
 }

@@ -3,7 +3,7 @@
 use std::io::{self, Read as _};
 use std::sync::Arc;
 
-use lode_core::auth::access_key::{Access, AccessKey, AnyKeyId, KeyId, SecretKey};
+use lode_core::auth::access_key::{Access, AccessKey, AccessKeyError, AnyKeyId, KeyId, SecretKey};
 
 /// The characters of generated keys.
 const LETTERS: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
@@ -16,7 +16,7 @@ pub struct RootKey(Arc<AccessKey>);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum RootKeyError {
     /// The ID is invalid.
-    #[error("an access key ID must have 3 to 128 letters, digits, single inner spaces and the characters . - _ @ +")]
+    #[error("{}", AccessKeyError::Id)]
     AccessKey,
     /// The secret is invalid.
     #[error("a secret key must have 8 to 1024 bytes, no control characters, and no space at its start or end")]
@@ -32,7 +32,7 @@ impl RootKey {
         Self::from_parts(access_key.parse().map_err(|_| RootKeyError::AccessKey)?, secret)
     }
 
-    /// Like [`new`](Self::new), but the id may have spaces and symbols, as MinIO's root user may. No catalog takes such a key.
+    /// Like [`new`](Self::new), but the id may have wildcards and any symbols, as MinIO's root user may. No catalog takes such a key.
     ///
     /// # Errors
     /// The same.
@@ -96,7 +96,7 @@ mod tests {
         {
             assert_eq!(key(id, secret), None, "{id}");
         }
-        for id in ["", "ab", "a/bc", "a  b", " ab", "ab ", "a\u{202e}b"] {
+        for id in ["", "ab", "a,bc", "a  b", " ab", "ab ", "a\u{202e}b"] {
             assert_eq!(key(id, "lode-secret"), Some(RootKeyError::AccessKey), "{id}");
         }
         for secret in ["", "1234567", "lode-secret ", "two\nlines"] {

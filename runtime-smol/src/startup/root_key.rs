@@ -134,12 +134,15 @@ fn of_text(text: &str, place: &str, usual: [&str; 2]) -> Result<(RootKey, Vec<St
     let present: Vec<_> = NAMES.into_iter().filter(is_there).collect();
     let names @ [id_name, secret_name] = present.first().copied().filter(|_| !is_there(&usual)).unwrap_or(usual);
     let ((id_line, id), (line, secret)) = (value_in(text, place, id_name)?, value_in(text, place, secret_name)?);
-    // No id has a semicolon, so that line tells whether the writer ends lines with one.
+    // Hardly any id ends with a semicolon, so that line tells whether the writer ends lines with one.
     if secret.doubt == Some(Doubt::Semicolon) && id.doubt != Some(Doubt::Semicolon) {
         return Err(format!(
             "{place}, line {line}: {secret_name} ends with a semicolon, which may be part of the secret or not: put the \
              secret in single quotes"
         ));
+    }
+    if id.doubt == Some(Doubt::Literal) {
+        return Err(format!("{place}, line {id_line}: {id_name} has special characters: put it in single quotes"));
     }
     let mut warnings = Vec::new();
     if secret.doubt == Some(Doubt::Literal) {

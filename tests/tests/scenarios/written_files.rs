@@ -50,7 +50,8 @@ fn a_key_file_is_read_as_it_is_meant_or_refused_with_its_line() {
         (lines("carl", "\"abcdefghi"), "line 2: AWS_SECRET_ACCESS_KEY has a quote"),
         (lines("carl", "${abcdefghi}"), "line 2: AWS_SECRET_ACCESS_KEY refers to a variable"),
         (lines("carl", "“abcdefghi”"), "line 2: AWS_SECRET_ACCESS_KEY has a non-ASCII character"),
-        (lines("c/l", "abcdefghi"), "line 1: an access key ID must"),
+        (lines("cl", "abcdefghi"), "line 1: an access key ID must"),
+        (lines("c&l", "abcdefghi"), "line 1: AWS_ACCESS_KEY_ID has special characters"),
     ] {
         let (is_done, _, remarks) = create(content.as_bytes());
         assert!(!is_done && remarks.contains(cause) && !remarks.contains("abcdef"), "{content}: {remarks}");

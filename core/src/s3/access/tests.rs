@@ -128,7 +128,8 @@ fn an_access_key_is_one_that_clients_can_use_and_shows_no_secret() {
     };
     let sound = key("lode", "lode-secret", "Ä key").unwrap();
     assert!(!alloc::format!("{sound:?}").contains("lode-secret"));
-    for id in ["", "ab", "a/bc", "a  b", " ab", "ab ", "a*b", "a&b", "a:b", "a\u{202e}b", &"a".repeat(129)] {
+    for id in ["", "ab", "a,bc", "a  b", " ab", "ab ", "a*b", "a?b", "${a}", "sso:ada", "a\u{202e}b", &"a".repeat(129)]
+    {
         assert_eq!(key(id, "lode-secret", ""), Err(AccessKeyError::Id), "{id}");
     }
     for secret in ["", "1234567", " lode-secret", "lode-secret ", "lode\tsecret", &"a".repeat(1025)] {

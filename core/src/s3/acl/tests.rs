@@ -76,7 +76,7 @@ fn what_no_list_can_say_is_refused() {
     let grantee = |inner: &str| alloc::format!("<Grantee>{inner}</Grantee>{full}");
     assert_eq!(read(&grantee("<ID>root-key</ID>")), Ok(Acl::private(User::BucketOwner)));
     for (grant, code) in [
-        (grantee("<ID>a/b</ID>"), unknown_user("a/b").code()),
+        (grantee("<ID>a*b</ID>"), unknown_user("a*b").code()),
         (grantee("<URI>http://acs.amazonaws.com/groups/s3/LogDelivery</URI>"), ErrorCode::InvalidArgument),
         (grantee("<EmailAddress>a@example.org</EmailAddress>"), ErrorCode::UnresolvableGrantByEmailAddress),
         (grantee(""), ErrorCode::MalformedXML),
@@ -107,7 +107,7 @@ proptest! {
     #[test]
     fn every_list_is_read_back(
         grants in proptest::collection::btree_set(
-            (select(&["everybody", "keys", "owner", "key/anna", "key/b.c-d_e"][..]), 0_usize..5), 0..6),
+            (select(&["everybody", "keys", "owner", "key/anna", "key/b.c-d_e", "key/r%26d%3D%25 ü"][..]), 0_usize..5), 0..6),
         by in select(&["owner", "key/anna"][..]),
     ) {
         let grants = grants.iter().map(|(who, what)| alloc::format!("&{}={who}", Permission::ALL[*what].1));

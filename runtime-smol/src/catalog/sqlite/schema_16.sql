@@ -2,6 +2,11 @@
 -- setting `ended-grants`, the bucket `objects` the setting `auto-encryption`, and a part the property `s3-part-encryption`.
 -- schema_16_undo.sql reverts it.
 
+-- Access key IDs can have more kinds of punctuation. A downgrade has kept the subjects of such keys.
+INSERT OR IGNORE INTO changes SELECT key, CAST(value AS INTEGER), 0 FROM records WHERE kind = 'kept change 16';
+INSERT OR IGNORE INTO changes SELECT 'all subjects', 1, 0 WHERE EXISTS (SELECT 1 FROM records WHERE kind = 'kept change 16');
+DELETE FROM records WHERE kind = 'kept change 16';
+
 -- The sizes of a bucket include how many uploads are open, and their share of the bytes. Only ended uploads are ever deleted.
 ALTER TABLE bucket_sizes ADD COLUMN uploads INTEGER NOT NULL DEFAULT 0;
 ALTER TABLE bucket_sizes ADD COLUMN upload_low INTEGER NOT NULL DEFAULT 0;

@@ -30,8 +30,8 @@ pub(super) fn arns(signer: &Signer<'_>) -> impl Iterator<Item = String> + use<> 
 
 /// The pattern with [`ACCOUNT`] in place of its account.
 ///
-/// S3 compares each of the six parts of an ARN by itself. The ARN of a client has no further colon, so it is the same to
-/// compare all at once.
+/// S3 compares each of the six parts of an ARN by itself. Only the last part can have further colons, so it is nearly the same
+/// to compare all at once.
 pub(super) fn arn_pattern(text: &str) -> Result<String, S3Error> {
     match text.splitn(6, ':').collect::<Vec<_>>().as_slice() {
         ["*"] => Ok(text.to_string()),

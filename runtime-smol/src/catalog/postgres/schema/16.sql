@@ -11,6 +11,11 @@ CREATE TRIGGER refuse_earlier_server BEFORE INSERT OR UPDATE OR DELETE ON lode.c
     WHEN (current_setting('lode.version', true) IN ('7', '8', '9', '10', '11', '12', '13', '14', '15'))
     EXECUTE FUNCTION lode.refuse_earlier_server();
 
+-- Access key IDs can have more kinds of punctuation. A downgrade has kept the subjects of such keys.
+WITH kept AS (DELETE FROM lode.records WHERE kind = 'kept change 16' RETURNING key, value::bigint AS revision)
+INSERT INTO lode.changes SELECT key, revision, FALSE FROM kept UNION ALL SELECT 'all subjects', 1, FALSE WHERE EXISTS (SELECT FROM kept)
+ON CONFLICT DO NOTHING;
+
 -- The sizes of a bucket include how many uploads are open, and their share of the bytes. Only ended uploads are ever deleted.
 ALTER TABLE lode.bucket_sizes ADD COLUMN uploads BIGINT NOT NULL DEFAULT 0, ADD COLUMN upload_bytes NUMERIC NOT NULL DEFAULT 0;
 INSERT INTO lode.bucket_sizes

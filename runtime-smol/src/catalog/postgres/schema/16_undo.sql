@@ -28,7 +28,25 @@ BEGIN
     IF EXISTS (SELECT FROM lode.bucket_settings WHERE name = 'auto-encryption' AND value <> 'off') THEN
         RAISE EXCEPTION 'the store encrypts all new objects, which the earlier release would silently stop: run `lode encryption off`';
     END IF;
+    IF EXISTS (
+        SELECT FROM lode.records WHERE (kind = 'access key' OR (kind = 'identity' AND key LIKE 'key %')) AND key ~ '[]!"#$%&''()/:;<=>[\\^`{|}~]'
+    ) THEN
+        RAISE EXCEPTION 'users or access keys have names with punctuation other than .-_@+: delete them with `lode user delete` or `lode key delete`';
+    END IF;
+    -- The earlier release would deny all access to a bucket with such a policy, and ignore the other grants of such an ACL.
+    IF EXISTS (SELECT FROM lode.bucket_settings WHERE name = 'policy' AND value ~ '"AWS"\s*:[^}]*:user/[^"]*([]!#$%&''()/:;<=>[^`{|}~]|\\[^u])')
+        OR EXISTS (SELECT FROM lode.bucket_settings WHERE name = 'acl' AND value ~ '%')
+        OR EXISTS (SELECT FROM lode.versions JOIN lode.properties USING (blob) WHERE properties ~ '(^| )s3-acl=[^ ]*%25')
+    THEN
+        RAISE EXCEPTION 'policies or ACLs of buckets or objects have names with punctuation other than .-_@+: change them';
+    END IF;
 END $$;
+
+-- Sets aside the subjects that the earlier release cannot read, and asks for a checkpoint without them.
+WITH gone AS (DELETE FROM lode.changes WHERE subject ~ '^(identity )?key .*[]!"#$%&''()/:;<=>[\\^`{|}~]' RETURNING subject, revision)
+INSERT INTO lode.records SELECT 'kept change 16', subject, revision::text FROM gone;
+INSERT INTO lode.changes SELECT 'all subjects', 1, FALSE WHERE EXISTS (SELECT FROM lode.records WHERE kind = 'kept change 16')
+ON CONFLICT DO NOTHING;
 
 DROP TRIGGER upload_counted ON lode.uploads;
 DROP FUNCTION lode.upload_counted;
