@@ -36,6 +36,7 @@ pub mod adoption;
 mod attributes;
 mod content;
 mod cross_check;
+mod expiry;
 mod features;
 mod headers;
 pub mod import;
@@ -56,9 +57,10 @@ use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 
+use self::expiry::ExpiryForecast;
 pub(crate) use self::features::Features;
 pub(crate) use self::ledger::{KeyRecord, Ledger, Tombstone};
-pub use self::pass::{Mode, Observer, Pass, measure};
+pub use self::pass::{Mode, Observer, Pass};
 pub use self::report::{Difference, Kind, Tally};
 use crate::catalog::outbox::LatestEvent;
 use crate::catalog::replica::TargetOptions;
@@ -163,6 +165,8 @@ pub struct Mirror {
     will_overwrite: bool,
     /// For a repeated import: the rules by which the target may have removed what an earlier run has copied.
     lifecycle: Option<Lifecycle>,
+    /// For the plan of an import: the rules that may delete what it brings.
+    expiry_forecast: Option<ExpiryForecast>,
 }
 
 impl Rules {
@@ -208,6 +212,7 @@ impl Mirror {
             is_untracked: false,
             will_overwrite: false,
             lifecycle: None,
+            expiry_forecast: None,
         }
     }
 

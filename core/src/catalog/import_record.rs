@@ -29,6 +29,16 @@ pub(crate) const MAX_CHANGED_KEYS: usize = 1000;
 /// Maps the name of each setting or user to a digest of its value as the import has left it.
 pub type Digests = BTreeMap<String, String>;
 
+/// The record of the imported users, service accounts, groups and policies.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ImportedUsers {
+    pub(crate) digests: Digests,
+    pub(crate) creators: Creators,
+}
+
+/// Maps the name of each user or service account that an import has created to the address of that import's source.
+pub(crate) type Creators = BTreeMap<String, String>;
+
 /// The record of an imported bucket. It outlives the bucket, because deleting the bucket is a local change too.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ImportedBucket {

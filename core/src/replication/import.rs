@@ -63,6 +63,8 @@ pub struct Options {
     pub finishes: bool,
     /// Whether more than a tenth of a bucket may be removed without asking, and locks may be weakened.
     pub removes_any: bool,
+    /// Whether the operator vouches that the source lists all its objects, where the import cannot prove that.
+    pub trusts_listing: bool,
     /// Whether the target has an encryption key.
     pub can_encrypt: bool,
     /// Whether the source wins over deletions and other changes in this store. Objects that clients wrote here always stay.
@@ -148,6 +150,7 @@ impl Import {
         }
         let mut report = self.run_step(Step::Compare, watcher).await?;
         report.add_causes(&copied);
+        report.is_unproven = report.buckets.iter().any(|bucket| self.doubts_listing(bucket));
         let extra_buckets = self.note_extra_buckets(&report).await;
         report.notes.extend(extra_buckets);
         Ok(report.with_earlier_work(copied))
@@ -231,6 +234,7 @@ impl Default for Options {
             part_bytes: None,
             finishes: false,
             removes_any: false,
+            trusts_listing: false,
             can_encrypt: true,
             overwrites_local_changes: false,
             rules: ImportRules::COMPLETE,

@@ -1,11 +1,12 @@
 //! Processes one object key: reads its history in both buckets, [plans](super::plan), and carries out the plan.
 //!
 //! A failed write is never simply sent again, because it may have arrived. After any failure, the visit reads and plans again.
-//! The steps that send most of the requests are in [`read`], [`append`] and [`remove`].
+//! The steps that send most of the requests are in [`read`], [`append`], [`remove`] and [`rewritten`].
 
 mod append;
 mod read;
 mod remove;
+mod rewritten;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -200,7 +201,9 @@ impl<'a> Visit<'a> {
             }
             return Ok(Next::Done);
         }
-        let Plan { appends, pairs, removals, differences } = self.planner.plan(&sides.source, &sides.target);
+        let mut plan = self.planner.plan(&sides.source, &sides.target);
+        self.plan_rewritten(&mut plan).await?;
+        let Plan { appends, pairs, removals, differences } = plan;
         self.differences = differences;
         self.has_found_copies |= !sides.target.is_empty();
         // R2 treats keys that differ only in their Unicode normalization as one key, so a write could overwrite another object.
@@ -215,6 +218,8 @@ impl<'a> Visit<'a> {
         // This store's lifecycle rules may have removed the missing versions after an earlier import, and copying would bring
         // them back.
         let conflict = sides.conflict.clone().or_else(|| self.mirror.expiry_conflict(&appends));
+        let is_copied = !appends.is_empty() && (conflict.is_none() || self.mirror.will_overwrite);
+        self.tally.expiring = self.count_expiring(sides, is_copied);
         let changes_versions = !appends.is_empty() || !removals.is_empty();
         if changes_versions && let Some(kind) = conflict {
             self.differences.push(Difference { key: self.key.clone(), id: String::new(), kind });
@@ -228,6 +233,7 @@ impl<'a> Visit<'a> {
             return Ok(Next::Done);
         }
         if self.pass.mode == Mode::Copy {
+            self.await_clock_tick(&appends).await;
             Box::pin(self.append_versions(&appends, sides.target.last())).await?;
         } else {
             self.report_missing(&appends, &sides.target).await;
@@ -236,6 +242,17 @@ impl<'a> Visit<'a> {
             self.check_copy(original, copy).await?;
         }
         self.apply_removals(&removals, &sides.source).await
+    }
+
+    /// For the plan of an import: how many of the key's versions the lifecycle rules would delete because of it.
+    fn count_expiring(&self, sides: &Sides, is_copied: bool) -> u64 {
+        let Some(forecast) = &self.mirror.expiry_forecast else { return 0 };
+        let now = self.mirror.target.store().transport().time_of_day();
+        if is_copied {
+            forecast.count_in_imported(self.planner.imported_versions(&sides.source), now)
+        } else {
+            forecast.count_in_existing(&sides.target, now)
+        }
     }
 
     async fn report_missing(&mut self, appends: &[Append<'_>], target: &[Listed]) {

@@ -9,6 +9,7 @@ use core::sync::atomic::AtomicU64;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
+use super::expiry::ExpiryForecast;
 use super::key::{Sides, Visit};
 use super::listing::Histories;
 use super::local_changes::ChangedKeys;
@@ -205,7 +206,12 @@ impl Mirror {
 ///
 /// # Errors
 /// If the listing fails.
-pub async fn measure(source: &Remote, rules: &Rules, observe: &mut Observer<'_>) -> Result<Tally, Error> {
+pub(super) async fn measure(
+    source: &Remote,
+    rules: &Rules,
+    forecast: &ExpiryForecast,
+    observe: &mut Observer<'_>,
+) -> Result<Tally, Error> {
     let planner = Planner {
         rules,
         events: &KeyEvents::default(),
@@ -214,10 +220,12 @@ pub async fn measure(source: &Remote, rules: &Rules, observe: &mut Observer<'_>)
         is_target_lode: true,
     };
     let mut histories = Histories::new(source, "", None);
+    let now = source.store().transport().time_of_day();
     let mut total = Tally::default();
     while let Some(key) = histories.peek().await?.map(String::from) {
         let history = Box::pin(histories.take(&key)).await?;
         let mut plan = planner.plan(&history, &[]);
+        total.expiring += forecast.count_in_imported(planner.imported_versions(&history), now);
         for Append { version, .. } in plan.appends {
             total.add_missing(version);
             plan.differences.push(Kind::Missing.for_version(version));

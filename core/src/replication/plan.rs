@@ -20,8 +20,7 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use self::history::SourceHistory;
-use self::matching::NULL;
-pub(super) use self::matching::original_time;
+pub(super) use self::matching::{NULL, original_time};
 use super::transfer::needs_parts;
 use super::{Difference, KeyEvents, Kind, Rules};
 use crate::catalog::Versioning;
@@ -109,6 +108,11 @@ impl Planner<'_> {
         // An earlier attempt may have ended between a multipart upload and the check of its attributes.
         let may_be_unchecked = events.is_written && !self.is_target_lode && needs_parts(original, self.is_target_lode);
         events.changed.contains(&original.id) || events.may_lack_changes || may_be_current_again || may_be_unchecked
+    }
+
+    /// The part of the source's history that an import brings.
+    pub(super) fn imported_versions<'a>(&self, source: &'a [Listed]) -> &'a [Listed] {
+        if self.rules.import.is_current_only { &source[source.len().saturating_sub(1)..] } else { source }
     }
 
     /// Whether a write destroys the target's current object, instead of keeping it as an old version.

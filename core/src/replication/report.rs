@@ -48,6 +48,8 @@ tally! {
     missing_bytes,
     /// Missing versions that the source's listing shows as encrypted.
     encrypted,
+    /// Versions that lifecycle rules would delete right after the import. Only a plan counts them.
+    expiring,
     copied,
     copied_bytes,
     /// Versions that were copied, but for which the source gave no hash to verify the content with.

@@ -1,7 +1,8 @@
 //! Imports the policies, groups, users and service accounts of a MinIO, with the admin call behind `lode apply`.
 //!
-//! The source's version of each one wins, unless it was changed or deleted in this store since it was imported. Nothing is deleted:
-//! an access key that works only in this store is reported. Each one is named by its *subject*, such as `the user ada`.
+//! The source's version of each one wins, unless it was changed or deleted in this store since it was imported. Nothing is deleted.
+//! An access key that works only in this store is disabled if an import from this source has created it, and otherwise reported.
+//! Each one is named by its *subject*, such as `the user ada`.
 
 mod existing;
 pub mod export;
@@ -33,7 +34,7 @@ use crate::s3::client::{BoxFuture, Credentials, Error, Store};
 pub type Unzip = fn(&[u8]) -> Result<BTreeMap<String, Vec<u8>>, String>;
 
 /// The subject of the notes that concern all users.
-const ALL_USERS: &str = "the list of users";
+pub(super) const ALL_USERS: &str = "the list of users";
 
 /// What a call of [`carry`] may change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,6 +46,13 @@ pub enum Scope {
     KeepLocalChanges,
     /// It also reverts what was changed or deleted in this store.
     OverwriteLocalChanges,
+}
+
+struct Source<'a> {
+    address: &'a str,
+    export: &'a Contents,
+    /// Its root key, if the import uses that.
+    root: Option<&'a Credentials>,
 }
 
 /// Makes the users in this store like those of the source. Returns notes about everything that was not equal.
@@ -73,7 +81,8 @@ pub async fn carry(
         Ok(export) => {
             // The export does not name the root key. But a permanent access key that it does not list must be the root key.
             let root = source_key.filter(|key| key.token.is_none() && !export.has_access_key(&key.id));
-            let outcome = import_users(&export, root, here, scope, has_earlier_import, &mut notes).await;
+            let source = Source { address: &source.endpoint().host, export: &export, root };
+            let outcome = import_users(source, here, scope, has_earlier_import, &mut notes).await;
             outcome.map_err(|error| explain_denial(error, "the access key for this store may not add users"))
         }
         Err(error) => Err(error),
@@ -108,16 +117,15 @@ fn explain_denial(error: Error, cause: &str) -> Error {
     }
 }
 
-/// `root` is the source's root key, if the import uses that.
 async fn import_users(
-    export: &Contents,
-    root: Option<&Credentials>,
+    Source { address, export, root }: Source<'_>,
     here: &Store,
     scope: Scope,
     has_earlier_import: BoxFuture<'_, Result<bool, Error>>,
     notes: &mut Notes,
 ) -> Result<(), Error> {
     let may_write = scope != Scope::CompareOnly;
+    let state = if may_write { State::Changed } else { State::Pending };
     let keeps_local_changes = scope != Scope::OverwriteLocalChanges;
     let existing = Existing::read(here).await?;
     let items = export.items(root.map(|key| key.id.as_str()), notes);
@@ -136,7 +144,7 @@ async fn import_users(
             record.save().await?;
         }
     }
-    let (changed_here, following_source): (BTreeSet<_>, BTreeSet<_>) =
+    let (changed_here, mut following_source): (BTreeSet<_>, BTreeSet<_>) =
         subjects.into_iter().partition(|subject| keeps_local_changes && record.is_changed(subject));
     let conflicts: BTreeSet<_> = changes.subjects().intersection(&changed_here).cloned().collect();
     if !conflicts.is_empty() {
@@ -151,6 +159,7 @@ async fn import_users(
     if may_write {
         // Otherwise an import that is killed would take its own changes for local ones in the next run.
         record.forget(&changes.subjects()).await?;
+        record.note_creations(address, plan.added_accounts(&changes).into_iter(), &following_source).await?;
     }
     for key in existing.active_keys() {
         let subject = key.kind.subject(key.id);
@@ -163,7 +172,17 @@ async fn import_users(
             }
             notes.add(State::Remark, "the import disables the existing one in this store until it can be imported");
         } else if !export.has_access_key(key.id) {
-            notes.add(State::Differs, advice_for_extra_key(&key));
+            let is_kept = keeps_local_changes && record.is_changed(&subject);
+            if is_kept || !export.is_complete() || !record.was_created_for(&subject, address) {
+                notes.add(State::Differs, advice_for_extra_key(&key));
+                continue;
+            }
+            if may_write {
+                record.forget(&BTreeSet::from([subject.clone()])).await?;
+                key.disable(here).await?;
+            }
+            notes.about(format!("the deletion of {subject}")).add(state, "the import disables it in this store");
+            following_source.insert(subject);
         }
     }
     if may_write {
@@ -178,7 +197,6 @@ async fn import_users(
         record.remember(&following_source).await?;
     }
 
-    let state = if may_write { State::Changed } else { State::Pending };
     for change in changes.iter() {
         let text = if change.verb == "add" { "" } else { "it replaces the existing one in this store" };
         notes.about(change.subject).add(state, text);
@@ -193,8 +211,14 @@ fn advice_for_extra_key(key: &ActiveKey<'_>) -> String {
     format!(
         "it is active in this store, but the source does not have it. If it was revoked, run `lode {command} delete {}`; \
          if it belongs here, continue with --no-users",
-        key.id
+        quote_for_shell(key.id)
     )
+}
+
+/// Users choose the IDs of their service accounts, and the operator may paste the advice into a shell.
+fn quote_for_shell(id: &str) -> String {
+    let is_plain = id.chars().all(|character| character.is_alphanumeric() || ".-_@+:".contains(character));
+    if is_plain { id.into() } else { format!("'{}'", id.replace('\'', r"'\''")) }
 }
 
 fn note_extra_policies_and_groups(export: &Contents, existing: &Existing, notes: &mut Notes) {

@@ -25,6 +25,7 @@ use super::{foreign_key, unzip};
 use crate::startup::args::ImportStoreArgs;
 use crate::startup::failure::Failure;
 use crate::startup::output::Output;
+use crate::startup::progress::counted;
 use crate::startup::{directory_pattern, open_files};
 use crate::volume::{VolumeOptions, activity};
 
@@ -112,6 +113,7 @@ fn options(args: &ImportStoreArgs, destination: &Destination) -> Options {
         finishes: args.finish,
         // This lets the import remove more than a tenth of a bucket, and weaken locks, without asking.
         removes_any: args.allow_removals,
+        trusts_listing: args.trust_listing,
         can_encrypt: destination.status.api.can_encrypt.unwrap_or(true),
         overwrites_local_changes: args.overwrite_local_changes,
         rules: ImportRules {
@@ -165,24 +167,40 @@ async fn plan_and_copy(
     if args.dry_run {
         return Ok(());
     }
-    if !args.yes {
-        confirm("Import this?")?;
-    }
+    confirm_plan(&plan, args)?;
     if args.follow {
         let last_round = import.follow(*args.interval, &mut watch).await.map_err(failed)?;
         return require_equal(&last_round);
     }
     let result = import.run(&mut watch).await.map_err(failed)?;
-    // Something that could not be checked is printed even with `--quiet`, but does not change the exit status.
+    // Something that could not be checked is printed even with `--quiet`.
     let needs_attention = !result.is_equal() || result.unchecked() > 0;
     let importance = if needs_attention { Importance::High } else { Importance::Low };
     watch.print(&report::describe_result(&result, &import.options.rules), importance)?;
     require_equal(&result)
 }
 
-/// Fails unless both sides are equal, so that a script can rely on the exit status.
+/// With `--yes`, nobody is asked. Nobody may read the plan either, so versions that would expire need an option of their own.
+fn confirm_plan(plan: &Report, args: &ImportStoreArgs) -> Result<(), Failure> {
+    let expiring = plan.total().expiring;
+    if expiring == 0 || args.allow_expiry {
+        return if args.yes { Ok(()) } else { confirm("Import this?") };
+    }
+    let warning =
+        format!("lifecycle rules would delete {} right after the import", counted(expiring, "version", "versions"));
+    if !args.yes {
+        return confirm(&format!("Import this, although {warning}?"));
+    }
+    let message = format!(
+        "nothing was imported, because {warning}. Change the rules, or import into another bucket. If the deletions are \
+         intended, add --allow-expiry"
+    );
+    Err(Failure::Refused { status: 409, code: "would_expire".to_owned(), message })
+}
+
+/// Fails unless both sides are known to be equal, so that a script can rely on the exit status.
 fn require_equal(report: &Report) -> Result<(), Failure> {
-    if !report.is_held() && report.is_equal() {
+    if !report.is_held() && report.is_equal() && !report.is_unproven {
         return Ok(());
     }
     let (code, message) = if report.is_held() {
@@ -190,6 +208,12 @@ fn require_equal(report: &Report) -> Result<(), Failure> {
             "removals_held",
             "STOPPED before removing more than a tenth of a bucket. Use --dry-run to list what is missing at the \
              source. If those deletions are intended, run the command once with --allow-removals",
+        )
+    } else if report.is_equal() {
+        (
+            "unproven",
+            "the import cannot prove that it is complete, for the reasons above. Follow their advice. Or make sure in \
+             another way that the source lists all its objects, and repeat the command with --trust-listing",
         )
     } else {
         (

@@ -181,6 +181,7 @@ impl Files for DiskFiles {
         let facts = FileFacts {
             size_bytes: metadata.len(),
             modified_nanos: modified_nanos(&metadata),
+            changed_nanos: to_nanos(metadata.ctime(), metadata.ctime_nsec()),
             is_directory: metadata.is_dir(),
         };
         Ok(Box::new(DiskFile { file, facts, path }))
@@ -225,9 +226,13 @@ fn read_failed(path: &Path, error: &io::Error) -> FileError {
     })
 }
 
-/// Nanoseconds since 1970. An earlier time counts as 0.
 pub(super) fn modified_nanos(metadata: &std::fs::Metadata) -> u64 {
-    let nanos = i128::from(metadata.mtime()) * 1_000_000_000 + i128::from(metadata.mtime_nsec());
+    to_nanos(metadata.mtime(), metadata.mtime_nsec())
+}
+
+/// Nanoseconds since 1970. An earlier time counts as 0.
+fn to_nanos(seconds: i64, nanos: i64) -> u64 {
+    let nanos = i128::from(seconds) * 1_000_000_000 + i128::from(nanos);
     u64::try_from(nanos.max(0)).unwrap_or(u64::MAX)
 }
 

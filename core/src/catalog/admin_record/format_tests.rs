@@ -14,7 +14,7 @@ use crate::auth::identity::{Group, Identity, Label, NamedPolicy, Owner, ServiceA
 use crate::base::json::field_tests::Rule::{Defaults, Nullable, Optional, Required};
 use crate::base::json::field_tests::{Rule, check_rules, with_field};
 use crate::base::time::WallTime;
-use crate::catalog::import_record::{ImportedBucket, digest};
+use crate::catalog::import_record::{ImportedBucket, ImportedUsers, digest};
 use crate::catalog::replica::{Replica, ReplicaProgress, Scan};
 use crate::catalog::target::{Gap, Progress, Target};
 use crate::object::origin::Site;
@@ -179,8 +179,12 @@ fn import_records_keep_their_bytes() {
         settings: [("tags".into(), "1".into())].into(),
     };
     assert_stored_as("import bucket abc", bucket, IMPORTED_BUCKET);
-    let users = AdminRecord::Import(ImportRecord::Users([("key alice".into(), "1".into())].into()));
-    assert_stored_as("import users", users, IMPORTED_USERS);
+    let record = |users: &ImportedUsers| AdminRecord::Import(ImportRecord::Users(Arc::new(users.clone())));
+    let mut users = ImportedUsers { digests: [("key alice".into(), "1".into())].into(), ..ImportedUsers::default() };
+    assert_stored_as("import users", record(&users), IMPORTED_USERS);
+    users.creators.insert("key alice".into(), "old:9000".into());
+    let text = r#"{"creators":{"key alice":"old:9000"},"digests":{"key alice":"1"},"kind":"imported users"}"#;
+    assert_stored_as("import users", record(&users), text);
 }
 
 #[test]

@@ -25,7 +25,7 @@ use super::name::RecordName;
 use super::value::{AdminRecord, EventTargetRecord, ImportRecord, ReplicationRecord};
 use crate::auth::identity::Identity;
 use crate::base::json::{self, FieldError};
-use crate::catalog::import_record::{Digests, ImportedBucket};
+use crate::catalog::import_record::{Creators, Digests, ImportedBucket, ImportedUsers};
 use crate::catalog::replica::ReplicaProgress;
 use crate::catalog::replica::rule::Replica;
 use crate::catalog::target::{Progress, Target};
@@ -70,9 +70,10 @@ impl AdminRecord {
             }
             Self::Replication(ReplicationRecord::Progress(progress)) => progress.to_json(),
             Self::Import(ImportRecord::Bucket(bucket)) => bucket.to_json(),
-            Self::Import(ImportRecord::Users(digests)) => {
-                json::to_value(&StoredImportedUsers { digests: digests.clone() })
-            }
+            Self::Import(ImportRecord::Users(users)) => json::to_value(&StoredImportedUsers {
+                digests: users.digests.clone(),
+                creators: users.creators.clone(),
+            }),
         }
     }
 
@@ -107,8 +108,8 @@ fn read_record(name: &RecordName, value: &Value) -> Result<AdminRecord, FieldErr
         (RecordName::Progress(_), "standing") => ReplicaProgress::from_json(value)?.into(),
         (RecordName::ImportedBucket(_), "imported bucket") => ImportedBucket::from_json(value)?.into(),
         (RecordName::ImportedUsers, "imported users") => {
-            let StoredImportedUsers { digests } = json::read(value)?;
-            AdminRecord::Import(ImportRecord::Users(digests))
+            let StoredImportedUsers { digests, creators } = json::read(value)?;
+            AdminRecord::Import(ImportRecord::Users(Arc::new(ImportedUsers { digests, creators })))
         }
         _ => return Err(FieldError::invalid("kind")),
     })
@@ -133,4 +134,7 @@ struct StoredReplica {
 struct StoredImportedUsers {
     /// For each imported user, group, policy or service account, a digest of its value as the import has left it.
     digests: Digests,
+    /// Since catalog schema 16. An account without an entry is never disabled for being absent at a source.
+    #[serde(default, skip_serializing_if = "Creators::is_empty")]
+    creators: Creators,
 }

@@ -4,7 +4,7 @@ use alloc::sync::Arc;
 
 use crate::auth::identity::Identity;
 use crate::base::time::WallTime;
-use crate::catalog::import_record::{Digests, ImportedBucket};
+use crate::catalog::import_record::{ImportedBucket, ImportedUsers};
 use crate::catalog::replica::ReplicaProgress;
 use crate::catalog::replica::rule::Replica;
 use crate::catalog::target::{Progress, Target};
@@ -37,8 +37,7 @@ pub enum ReplicationRecord {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ImportRecord {
     Bucket(Arc<ImportedBucket>),
-    /// Digests of the users, service accounts, groups and policies as an import has left them.
-    Users(Digests),
+    Users(Arc<ImportedUsers>),
 }
 
 impl AdminRecord {

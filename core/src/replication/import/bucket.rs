@@ -9,11 +9,13 @@ use crate::object::Bucket;
 use crate::object::origin::Site;
 use crate::replication::admin::old_release;
 use crate::replication::cross_check::MAX_KEYS;
+use crate::replication::expiry::{ExpiryForecast, RuleOptions};
 use crate::replication::key::is_retryable;
 use crate::replication::local_changes::{LocalChanges, Tracking};
+use crate::replication::pass::measure;
 use crate::replication::settings::{Run, State, import_settings};
 use crate::replication::transfer::is_mismatch;
-use crate::replication::{Difference, Kind, Mirror, Mode, Pass, Rules, Tally, measure};
+use crate::replication::{Difference, Kind, Mirror, Mode, Pass, Rules, Tally};
 use crate::s3::client::{Error, Remote};
 
 const UNTRACKED: &str = "they were not tracked, because there were too many, the bucket was deleted and created \
@@ -42,6 +44,16 @@ impl Import {
             None => None,
         };
 
+        let forecast = if step == Step::Plan {
+            let options = RuleOptions {
+                finishes: self.options.finishes,
+                overwrites_local_changes: self.options.overwrites_local_changes,
+            };
+            Some(Box::pin(ExpiryForecast::read(&source, target.as_ref(), &local, options)).await?)
+        } else {
+            None
+        };
+
         let run = Run {
             changes: step.copies(),
             // A plan only shows what `--finish` would do. The settings are really finished after the comparison, below.
@@ -63,18 +75,20 @@ impl Import {
             target = self.open_target(&source, name).await?;
         }
         let Some(target) = target else {
-            if step != Step::Plan {
+            // Only a plan, which has the forecast, can do without the bucket.
+            let Some(forecast) = forecast else {
                 return Err(Error::refused(404, "NoSuchBucket", "the bucket is not here yet"));
-            }
+            };
             watcher.begins(name, Mode::Plan);
             let mut observe = |tally: &Tally, found: &[Difference]| report_progress(watcher, name, tally, found);
-            outcome.tally = measure(&source, &rules, &mut observe).await?;
+            outcome.tally = measure(&source, &rules, &forecast, &mut observe).await?;
             return Ok(());
         };
 
         let mut mirror = Mirror::new(source.clone(), target, rules);
         // A missing version that these rules may have removed after an earlier import is reported instead of being copied again.
         mirror.lifecycle = lifecycle;
+        mirror.expiry_forecast = forecast;
         mirror.will_overwrite = step == Step::Plan && self.options.overwrites_local_changes;
         // Without tracking, clients may have changed any key here. The pass then adds and removes no versions.
         mirror.is_untracked = local.tracking == Tracking::Off;
@@ -100,6 +114,10 @@ impl Import {
         match step {
             Step::Plan => outcome.is_held = self.needs_consent(&outcome.tally),
             Step::Copy { .. } => self.apply_removals(&mirror, outcome, watcher).await?,
+            Step::Compare if self.options.finishes && is_complete && self.doubts_listing(outcome) => {
+                let text = "it is not finished, because objects may be missing";
+                outcome.notes.push(note(&format!("the import of {name}"), State::Remark, text));
+            }
             // Lifecycle rules are enabled last. They would otherwise expire versions during the comparison, or in a history that is
             // only half copied.
             Step::Compare if self.options.finishes && is_complete => {

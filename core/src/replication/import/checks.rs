@@ -26,8 +26,9 @@ const SAFE_METADATA_BYTES: usize = 3500;
 const NEEDS_KEY: &str =
     "cannot be imported until this server is started with --encryption-key, or you add --allow-unencrypted";
 
-pub(super) const HIDDEN_KEYS: &str = "no listing shows an object a/b while there is an object a. To look for such objects, \
-                                      see \"Find hidden objects\" in the manual's page \"Move from MinIO\"";
+pub(super) const HIDDEN_KEYS: &str = "no listing shows an object a/b while there is an object a. To get such objects, stop \
+                                      MinIO, and repeat the command with its directories in place of the URL. To look for \
+                                      them, see \"Find hidden objects\" in the manual's page \"Move from MinIO\"";
 
 impl Import {
     /// Warns about encrypted objects and large metadata. Most stores' listings show neither, so this looks at the first objects.
@@ -100,6 +101,12 @@ impl Import {
         }
     }
 
+    /// Whether the source may have more objects in this bucket than it has listed, and the operator has not ruled that out.
+    pub(super) fn doubts_listing(&self, outcome: &Outcome) -> bool {
+        let may_lack_disks = self.options.source_notes.iter().any(|note| note.state == State::Unchecked);
+        (outcome.may_hide_keys || outcome.has_doubtful_listing || may_lack_disks) && !self.options.trusts_listing
+    }
+
     /// Whether encrypted objects can be stored neither with encryption nor without.
     const fn refuses_encrypted(&self) -> bool {
         !self.options.can_encrypt && !self.options.rules.allows_unencrypted
@@ -147,11 +154,13 @@ impl Outcome {
         if let Some(warning) = compare_counts(&mirror.source, &self.tally).await? {
             self.note_doubtful_listing(&warning);
         }
-        self.may_hide_keys = mirror.source.hides_keys() && self.tally.keys > 0;
+        // Even an empty listing proves nothing, because a delete marker hides keys too, and not every listing shows it.
+        self.may_hide_keys = mirror.source.hides_keys();
         Ok(is_complete)
     }
 
     fn note_doubtful_listing(&mut self, cause: &str) {
+        self.has_doubtful_listing = true;
         self.object_notes.push(note(&format!("the completeness of {}", self.source), State::Unchecked, cause));
     }
 }

@@ -15,6 +15,8 @@ pub struct Report {
     pub buckets: Vec<Outcome>,
     /// The notes about users, and about the store as a whole.
     pub notes: Vec<Note>,
+    /// Whether the comparison cannot prove that the source has listed all its objects. The notes say why.
+    pub is_unproven: bool,
 }
 
 /// The result for one bucket.
@@ -39,13 +41,15 @@ pub struct Outcome {
     pub(super) object_notes: Vec<Note>,
     /// The first object keys in which the comparison has found differences.
     pub(super) reported_keys: BTreeSet<String>,
-    /// Whether the source may have objects that no listing shows. This adds a note to the report, and does not make the
-    /// comparison fail.
+    /// Whether the source is of a kind that has objects which no listing shows.
     pub(super) may_hide_keys: bool,
+    /// Whether a check of the source's listing has failed, or has counted more objects.
+    pub(super) has_doubtful_listing: bool,
 }
 
 impl Report {
-    /// Whether no difference is left. After [`Import::run`](super::Import::run), this means that the import has succeeded.
+    /// Whether no difference is left. After [`Import::run`](super::Import::run), this means that the import has succeeded,
+    /// unless it [is unproven](Self::is_unproven).
     #[must_use]
     pub fn is_equal(&self) -> bool {
         self.differences() == 0

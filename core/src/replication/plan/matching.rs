@@ -20,7 +20,7 @@ use crate::replication::headers::is_kms;
 use crate::s3::client::Listed;
 
 /// S3's ID for a version that was written while versioning was not enabled. Later writes reuse this ID.
-pub(super) const NULL: &str = "null";
+pub(in crate::replication) const NULL: &str = "null";
 
 /// The ID, without its suffix, of a delete marker that is added at the target although the source has no such marker.
 pub(super) const DELETED: &str = "deleted";
@@ -51,7 +51,7 @@ impl Planner<'_> {
         } else if is_listed_alike {
             return true;
         } else {
-            origin.time == original.time
+            origin.time == original.time || is_same_second_of_file(origin.time, original)
         };
         // An access key that may not list versions sees no IDs.
         let is_id_unknown = self.rules.import.is_current_only && !self.source_has_versions;
@@ -117,6 +117,12 @@ pub(super) fn source_id(copy: &Listed) -> &str {
         Some((without_suffix, _)) if is_replica => without_suffix,
         Some(_) | None => id,
     }
+}
+
+/// Release 0.2.0 has recorded the time of a file in whole seconds. The import compares the content of such a copy.
+fn is_same_second_of_file(recorded: WallTime, original: &Listed) -> bool {
+    let is_file = original.etag.is_empty() && !original.is_marker;
+    is_file && recorded.as_millis() == original.time.as_millis() / 1000 * 1000
 }
 
 const fn has_same_kind_and_size(one: &Listed, other: &Listed) -> bool {

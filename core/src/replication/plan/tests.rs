@@ -26,6 +26,7 @@ fn version(number: usize, id: &str, is_marker: bool) -> Listed {
         is_archived: false,
         head: None,
         unreadable: None,
+        may_be_backdated: false,
     }
 }
 

@@ -10,6 +10,7 @@ use alloc::vec::Vec;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
+use super::ALL_USERS;
 pub use super::item::Item;
 use super::item::{Declaration, ItemKind};
 use crate::base::json::{self, lenient};
@@ -145,6 +146,11 @@ impl Contents {
     /// Whether a user or a service account has this ID.
     pub(super) fn has_access_key(&self, id: &str) -> bool {
         self.users.contains_key(id) || self.service_accounts.contains_key(id)
+    }
+
+    /// Whether an account that the export lacks certainly does not exist. A running MinIO sends all files or a broken archive.
+    pub(super) fn is_complete(&self) -> bool {
+        self.unreadable.as_ref().is_none_or(|subjects| !subjects.contains_key(ALL_USERS))
     }
 
     pub(super) fn why_unreadable(&self, item: &Item) -> Option<String> {

@@ -99,6 +99,14 @@ impl Plan {
         }
     }
 
+    /// The subjects of the users and service accounts that these changes create.
+    pub(super) fn added_accounts(&self, changes: &Changes) -> Vec<String> {
+        let added: BTreeSet<_> =
+            changes.iter().filter(|change| change.verb == "add").map(|change| change.subject).collect();
+        let accounts = self.items.iter().filter(|item| item.is_access_key()).map(Item::subject);
+        accounts.filter(|subject| added.contains(subject.as_str())).collect()
+    }
+
     pub(super) async fn apply(&self, here: &Store) -> Result<Changes, Error> {
         send(here, self.request()).await
     }

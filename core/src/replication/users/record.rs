@@ -2,6 +2,8 @@
 //!
 //! The server stores a digest of each one as the import has left it, and computes a digest of each one as it is now. If the two
 //! differ, somebody has changed it here. Each is named by its *subject*, such as `the user ada`.
+//!
+//! The record also says for which source an import has created each account. Only a deletion at that source disables it.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -9,7 +11,7 @@ use alloc::string::String;
 use serde::{Deserialize, Serialize};
 
 use crate::base::json;
-use crate::catalog::import_record::Digests;
+use crate::catalog::import_record::{Creators, Digests};
 use crate::replication::admin::{self, old_release, unusable_document};
 use crate::s3::client::{Error, Store};
 
@@ -23,6 +25,7 @@ pub(super) struct Record<'a> {
     /// The digests as the import has left them. An empty digest means that nothing was stored, as with a built-in policy.
     imported: Digests,
     current: Digests,
+    creators: Creators,
 }
 
 /// The response to a GET of [`PATH`].
@@ -33,19 +36,22 @@ struct RecordResponse {
     imported: Option<Digests>,
     #[serde(deserialize_with = "json::or_default")]
     current: Option<Digests>,
+    #[serde(deserialize_with = "json::or_default")]
+    creators: Creators,
 }
 
 /// The body of a PUT to [`PATH`].
 #[derive(Serialize)]
 struct RecordUpdate<'a> {
     imported: &'a Digests,
+    creators: &'a Creators,
 }
 
 impl<'a> Record<'a> {
     pub(super) async fn read(store: &'a Store) -> Result<Self, Error> {
         match admin::get::<RecordResponse>(store, PATH).await {
-            Ok(RecordResponse { imported: Some(imported), current: Some(current) }) => {
-                Ok(Self { store, imported, current })
+            Ok(RecordResponse { imported: Some(imported), current: Some(current), creators }) => {
+                Ok(Self { store, imported, current, creators })
             }
             Ok(_) => Err(unusable_document("this server's record of them is invalid")),
             Err(error) if error.status == 501 => Err(old_release()),
@@ -71,6 +77,24 @@ impl<'a> Record<'a> {
         self.imported.get(subject).is_some_and(|imported| imported != current)
     }
 
+    pub(super) fn was_created_for(&self, subject: &str, source: &str) -> bool {
+        self.creators.get(subject).is_some_and(|creator| creator == source)
+    }
+
+    /// Call this before creating the `added` accounts. `listed` is all that the source has. If one of those was created for another
+    /// source, it belongs to both from now on, and neither may disable it.
+    pub(super) async fn note_creations(
+        &mut self,
+        source: &str,
+        added: impl Iterator<Item = String>,
+        listed: &BTreeSet<String>,
+    ) -> Result<(), Error> {
+        let before = self.creators.clone();
+        self.creators.retain(|subject, creator| creator.as_str() == source || !listed.contains(subject));
+        self.creators.extend(added.map(|subject| (subject, String::from(source))));
+        if self.creators == before { Ok(()) } else { self.save().await }
+    }
+
     /// Call this before changing these subjects. Otherwise, an import that is killed would take its own changes for local ones.
     pub(super) async fn forget(&mut self, subjects: &BTreeSet<String>) -> Result<(), Error> {
         let count = self.imported.len();
@@ -89,7 +113,7 @@ impl<'a> Record<'a> {
     }
 
     pub(super) async fn save(&self) -> Result<(), Error> {
-        let body = json::to_bytes(&RecordUpdate { imported: &self.imported });
+        let body = json::to_bytes(&RecordUpdate { imported: &self.imported, creators: &self.creators });
         admin::call(self.store, "PUT", PATH, body).await?;
         Ok(())
     }
@@ -102,6 +126,7 @@ mod tests {
     #[test]
     fn an_update_keeps_its_bytes() {
         let imported = Digests::from([("the user ada".into(), "0123".into())]);
-        assert_eq!(json::to_bytes(&RecordUpdate { imported: &imported }), br#"{"imported":{"the user ada":"0123"}}"#);
+        let update = RecordUpdate { imported: &imported, creators: &Creators::new() };
+        assert_eq!(json::to_bytes(&update), br#"{"creators":{},"imported":{"the user ada":"0123"}}"#);
     }
 }

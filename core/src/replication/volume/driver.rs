@@ -49,6 +49,8 @@ pub struct FileFacts {
     pub size_bytes: u64,
     /// Nanoseconds since 1970.
     pub modified_nanos: u64,
+    /// When anything about the file was last changed (`ctime`). Unlike the time above, no program can set it.
+    pub changed_nanos: u64,
     pub is_directory: bool,
 }
 

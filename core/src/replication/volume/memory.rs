@@ -48,7 +48,7 @@ impl Files for MemoryFiles {
 impl OpenFile for MemoryFile {
     fn facts(&self) -> FileFacts {
         let size_bytes = self.0.as_ref().map_or(0, |content| content.len() as u64);
-        FileFacts { size_bytes, modified_nanos: 0, is_directory: self.0.is_none() }
+        FileFacts { size_bytes, modified_nanos: 0, changed_nanos: 0, is_directory: self.0.is_none() }
     }
 
     fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), FileError> {

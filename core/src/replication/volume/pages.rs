@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 
 use super::Volume;
 use super::cache::Position;
+use super::content::Readable;
 use super::listing::History;
 use super::request::Query;
 use super::vote::Chosen;
@@ -16,6 +17,7 @@ use crate::base::name::escape::{escape_except, is_unreserved, unescape};
 use crate::base::time::WallTime;
 use crate::replication::headers::ENCRYPTION;
 use crate::s3::time::XmlTime;
+use crate::s3::timestamp::Timestamp;
 use crate::s3::xml::Element;
 
 const MAX_PAGE_VERSIONS: usize = 1000;
@@ -125,8 +127,17 @@ impl Volume {
             element.text("Key", &escaped(&entry.key));
             element.text("VersionId", &version.id);
             element.shown("IsLatest", entry.is_latest);
-            let millis = MAX_MILLIS.min(version.modified_nanos / 1_000_000);
-            element.shown("LastModified", XmlTime(WallTime::from_millis(millis)));
+            let time = WallTime::from_millis(MAX_MILLIS.min(version.modified_nanos / 1_000_000));
+            if let Ok(Some(file)) = &opened
+                && file.description.etag.is_empty()
+            {
+                // Without an ETag, only the time tells two contents of the same size apart.
+                element.shown("LastModified", Timestamp(time));
+                element.optional("LodeBackdated", may_be_backdated(file).then_some(""));
+            } else {
+                // Lode lists whole seconds too, so the copy is recognized even if it has come from the running MinIO.
+                element.shown("LastModified", XmlTime(time));
+            }
             match &opened {
                 Ok(None) => {}
                 Ok(Some(object)) => {
@@ -154,6 +165,12 @@ impl Volume {
             }
         });
     }
+}
+
+/// Whether the file was changed in any way after its time. A program may then have written it, and set the time back.
+fn may_be_backdated(object: &Readable) -> bool {
+    let file = object.chosen.holders.first().and_then(|holder| object.files.open(holder.disk, &object.path).ok());
+    file.is_none_or(|file| file.facts().changed_nanos != object.chosen.version.modified_nanos)
 }
 
 fn escaped(key: &str) -> String {

@@ -4,6 +4,8 @@
 //! A file that cannot be read might have restricted somebody. So the export marks everything as unreadable that the file could
 //! apply to, and the import leaves that out, together with all that depends on it.
 
+mod token;
+
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString as _};
@@ -14,10 +16,11 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
+use super::decrypt::Secrets;
 use super::layout::SYSTEM_DIRECTORY;
 use super::reader::Reader;
 use crate::base::json::to_bytes;
-use crate::replication::users::ItemKind;
+use crate::replication::users::{ALL_USERS, ItemKind};
 
 const ROOT: &str = "config/iam/";
 
@@ -28,6 +31,9 @@ pub(super) const DIRECTORIES: [&str; 5] = ["policies/", "groups/", "users/", "se
 const SITE_REPLICATOR: &str = "site-replicator-0";
 
 const DAMAGED: &str = "it is damaged, or has a format that Lode does not know";
+
+const UNVERIFIED: &str = "its token is signed neither with its own secret nor with the given root password, so MinIO refuses it \
+                          too. If MinIO had other root credentials, import with those. Otherwise create a new access key";
 
 /// The files of the export, by their names.
 #[derive(Default, Serialize)]
@@ -44,6 +50,12 @@ struct Export {
     /// Why no user may be imported.
     #[serde(skip)]
     doubt_about_all_users: Option<String>,
+    /// The tokens that are not signed with their own service account's secret, by the account's name.
+    #[serde(skip)]
+    foreign_tokens: BTreeMap<String, String>,
+    /// With site replication, this secret may have signed them.
+    #[serde(skip)]
+    replicator_secret: String,
 }
 
 /// The JSON in a file, or why it cannot be read.
@@ -76,6 +88,7 @@ pub(super) fn export(reader: &Reader, is_complete: bool) -> Vec<u8> {
         let json = content.and_then(|bytes| serde_json::from_slice(&bytes).map_err(|_| DAMAGED.into()));
         export.add(key.strip_prefix(ROOT).unwrap_or(key), json);
     });
+    export.check_foreign_tokens(&reader.secrets);
     export.finish()
 }
 
@@ -129,9 +142,15 @@ impl Export {
             content.map(|mut identity| identity.get_mut("credentials").map(Value::take).unwrap_or_default());
         let has_parent = credentials.as_ref().is_ok_and(|credentials| !text(credentials, "parentUser").is_empty());
         if name == SITE_REPLICATOR {
+            self.replicator_secret = text(&credentials.unwrap_or_default(), "secretKey").into();
             return;
         }
         if kind == ItemKind::ServiceAccount || has_parent {
+            if let Ok(credentials) = &credentials
+                && !token::is_signed_with(text(credentials, "sessionToken"), text(credentials, "secretKey"))
+            {
+                self.foreign_tokens.insert(name.clone(), text(credentials, "sessionToken").into());
+            }
             let account = credentials.and_then(|credentials| read_service_account(&credentials));
             let account = self.or_unreadable(ItemKind::ServiceAccount, &name, account);
             self.svcaccts.insert(name, account);
@@ -149,8 +168,18 @@ impl Export {
         })
     }
 
+    /// MinIO behaves as if a service account whose token it cannot verify did not exist.
+    fn check_foreign_tokens(&mut self, secrets: &Secrets) {
+        for (name, foreign) in &self.foreign_tokens {
+            if !token::is_signed_by_root(foreign, secrets) && !token::is_signed_with(foreign, &self.replicator_secret) {
+                self.unreadable.entry(ItemKind::ServiceAccount.subject(name)).or_insert_with(|| UNVERIFIED.into());
+            }
+        }
+    }
+
     fn finish(mut self) -> Vec<u8> {
         if let Some(cause) = &self.doubt_about_all_users {
+            self.unreadable.insert(ALL_USERS.into(), cause.clone());
             for name in self.users.keys() {
                 self.unreadable.entry(ItemKind::User.subject(name)).or_insert_with(|| cause.clone());
             }

@@ -37,6 +37,8 @@ pub struct Listed {
     pub head: Option<Headers>,
     /// Why the version cannot be read. Only the volume of a stopped MinIO lists such versions.
     pub unreadable: Option<String>,
+    /// Whether its content may have changed after its time. Only a local file can be like that.
+    pub may_be_backdated: bool,
 }
 
 /// Where a listing goes on.
@@ -177,6 +179,7 @@ impl Listed {
             is_archived: is_cold && !is_restored,
             head: None,
             unreadable: text(node, "LodeUnreadable"),
+            may_be_backdated: has("LodeBackdated"),
         })
     }
 }

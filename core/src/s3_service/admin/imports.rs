@@ -3,6 +3,7 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString as _};
+use alloc::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -10,7 +11,7 @@ use serde_json::Value;
 use super::{Admin, Failure, read_fields};
 use crate::base::json::{or_default, to_value};
 use crate::catalog::admin_record::{AdminRecord, ImportRecord, RecordName};
-use crate::catalog::import_record::{Digests, ImportedBucket, TRACKING, digest, read_digests};
+use crate::catalog::import_record::{Creators, Digests, ImportedBucket, ImportedUsers, TRACKING, digest, read_digests};
 use crate::catalog::{BucketRecord, BucketSettings, query};
 use crate::object::origin::Site;
 use crate::object::{ObjectPath, Retention};
@@ -55,6 +56,7 @@ enum ImportState {
 struct ImportedUsersInfo {
     imported: Digests,
     current: Digests,
+    creators: Creators,
 }
 
 impl Admin<'_> {
@@ -142,15 +144,19 @@ impl Admin<'_> {
             // The import looks its items up by this form of name, such as `the user ada`.
             current.insert(format!("the {kind} {name}"), digest(&stored.to_string()));
         }
-        let imported = match self.service.admin_record(&RecordName::ImportedUsers).await? {
-            Some(AdminRecord::Import(ImportRecord::Users(digests))) => digests,
-            Some(_) | None => Digests::new(),
-        };
-        Ok(to_value(&ImportedUsersInfo { imported, current }))
+        let ImportedUsers { digests: imported, creators } =
+            match self.service.admin_record(&RecordName::ImportedUsers).await? {
+                Some(AdminRecord::Import(ImportRecord::Users(users))) => Arc::unwrap_or_clone(users),
+                Some(_) | None => ImportedUsers::default(),
+            };
+        Ok(to_value(&ImportedUsersInfo { imported, current, creators }))
     }
 
     pub(super) async fn set_imported_users(&self) -> Result<Value, Failure> {
-        let record = AdminRecord::Import(ImportRecord::Users(parse_digests(&self.json()?, "imported")?));
+        let body = self.json()?;
+        let digests = parse_digests(&body, "imported")?;
+        let creators = if body["creators"].is_null() { Creators::new() } else { parse_digests(&body, "creators")? };
+        let record = AdminRecord::Import(ImportRecord::Users(Arc::new(ImportedUsers { digests, creators })));
         self.service
             .change_admin_record(&RecordName::ImportedUsers, |_| Ok::<_, Failure>(Some(record.clone())))
             .await?;

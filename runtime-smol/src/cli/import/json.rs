@@ -55,6 +55,8 @@ pub(super) struct ReportJson<'a> {
     differences: u64,
     /// How many notes are about something that may differ, but that the source does not reveal.
     unchecked: usize,
+    /// Whether the source may have objects that it does not list. The exit status is then 1.
+    unproven: bool,
 }
 
 #[derive(Serialize)]
@@ -84,7 +86,7 @@ struct ErrorJson<'a> {
     message: String,
 }
 
-/// `Tally` explains these numbers. There, `to_copy` is called `missing`, and `to_remove` is called `removals`.
+/// `Tally` explains these numbers. There, `to_copy`, `to_remove` and `to_expire` are called `missing`, `removals` and `expiring`.
 #[derive(Serialize)]
 struct Counts {
     keys: u64,
@@ -93,6 +95,7 @@ struct Counts {
     to_copy: u64,
     to_copy_bytes: u64,
     to_remove: u64,
+    to_expire: u64,
     copied: u64,
     copied_bytes: u64,
     changed: u64,
@@ -115,6 +118,7 @@ impl<'a> ReportJson<'a> {
             counts: Counts::new(&report.total()),
             differences: report.differences(),
             unchecked: report.unchecked(),
+            unproven: report.is_unproven,
         }
     }
 }
@@ -147,6 +151,7 @@ impl Counts {
             to_copy: tally.missing,
             to_copy_bytes: tally.missing_bytes,
             to_remove: tally.removals,
+            to_expire: tally.expiring,
             copied: tally.copied,
             copied_bytes: tally.copied_bytes,
             changed: tally.changed,

@@ -13,7 +13,7 @@ use crate::cli::lenient_json::or_default;
 use crate::cli::table::{Cell, Table};
 use crate::startup::name::for_people;
 use crate::startup::output::{colours, to_json};
-use crate::startup::progress::size;
+use crate::startup::progress::{counted, size};
 
 /// How many items of one kind a shortened list names.
 pub(super) const MAX_EXAMPLES: usize = 20;
@@ -98,6 +98,8 @@ pub(super) fn describe_result(report: &Report, rules: &ImportRules) -> Message {
     let notes = note_lines(report, Some(State::Changed)).concat();
     let conclusion = if !report.is_equal() {
         format!("Differences: {}", report.differences())
+    } else if report.is_unproven {
+        "No differences found, but objects MAY BE MISSING that the source does not list".to_owned()
     } else if report.unchecked() > 0 {
         "No differences found, but see above for what could not be checked".to_owned()
     } else if report.total().altered > 0 {
@@ -140,9 +142,13 @@ pub(super) fn note_lines(report: &Report, routine_state: Option<State>) -> Vec<S
         lines.push(format!("… and {} more of these", routine.len() - MAX_EXAMPLES));
     }
     lines.extend(others.iter().map(ToString::to_string));
-    for Outcome { source, tally, error, is_held, .. } in &report.buckets {
+    for Outcome { source, target, tally, error, is_held, .. } in &report.buckets {
         if let Some(error) = error {
             lines.push(format!("the bucket {source} FAILED: {error}"));
+        }
+        if tally.expiring > 0 {
+            let versions = counted(tally.expiring, "version", "versions");
+            lines.push(format!("the lifecycle rules of {target} WOULD DELETE {versions} right after the import"));
         }
         if *is_held {
             lines.push(format!("{} Removing them needs --allow-removals.", describe_mass_removal(source, tally)));

@@ -20,8 +20,8 @@ use crate::startup::duration::HumanDuration;
 /// each run copies what has changed, including deletions. It never overwrites an object that a client wrote to Lode, and
 /// reverts no other change made in Lode unless you allow it.
 ///
-/// At the end it compares both stores, and exits with status 0 if they match. With --json, it prints one line each for the
-/// plan, every difference and every report.
+/// At the end it compares both stores, and exits with status 0 only if it can prove that they match. With --json, it prints
+/// one line each for the plan, every difference and every report.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct ImportStoreArgs {
@@ -112,13 +112,24 @@ pub(crate) struct ImportStoreArgs {
     #[arg(long)]
     pub(crate) dry_run: bool,
 
-    /// Do not ask for confirmation; does not imply --allow-removals
+    /// Do not ask for confirmation; does not imply --allow-removals or --allow-expiry
     #[arg(long, short)]
     pub(crate) yes: bool,
 
     /// Apply deletions even if they affect more than 10% of a bucket, and weaken object locks to match the source
     #[arg(long, conflicts_with = "follow")]
     pub(crate) allow_removals: bool,
+
+    /// Import even if versions are so old that lifecycle rules would delete them right afterwards
+    #[arg(long)]
+    pub(crate) allow_expiry: bool,
+
+    /// Count the import as complete although the source may have objects that it does not list
+    ///
+    /// A running MinIO does not list an object a/b while there is an object a. Look for such objects on its disks first, or
+    /// finish with an import from its directories.
+    #[arg(long)]
+    pub(crate) trust_listing: bool,
 
     /// Start even if the plan shows too little free space
     #[arg(long)]
