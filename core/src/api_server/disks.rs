@@ -9,7 +9,7 @@ use super::ApiServer;
 use super::halves::{KnownDisk, OwnDisks, works};
 use super::messages::versions::VersionOperation;
 use super::messages::{ApiEffect, ApiOperation};
-use super::readiness::copies_now;
+use super::readiness::{copies_now, may_take_writes_again};
 use crate::base::address::{DiskId, ServerAddress};
 use crate::base::id::RequestId;
 use crate::base::machine::Effects;
@@ -162,19 +162,20 @@ impl ApiServer {
         }
     }
 
-    /// Until when a write waits, if it cannot do without servers whose disks have just become stuck. A disk that has
+    /// Until when a write waits, if its usual quorum needs servers whose disks have just become stuck. A disk that has
     /// been stuck for longer than the timeout is not spinning up.
     fn disks_are_awaited_until(&self, now: Instant, has_copies: bool) -> Option<Instant> {
         let takes = |member: &Member| member.accepts_writes() && !(has_copies && member.is_of_the_seed());
         let members = || self.membership.members().map(|(_, member)| member);
         let needed = if has_copies {
-            quorum_of(copies_now(now, &self.config, self.usually_wanted().copies, &self.membership, takes))
+            let counts = |member: &Member| takes(member) || may_take_writes_again(member);
+            quorum_of(copies_now(now, &self.config, self.usually_wanted().copies, &self.membership, counts))
         } else {
             1
         };
         let lacking = needed - members().filter(|member| takes(member)).take(needed).count();
         let last_needed = lacking.checked_sub(1)?;
-        let stuck = members().filter(|member| member.health().has_stuck_disk() && !member.is_draining());
+        let stuck = members().filter(|member| may_take_writes_again(member));
         let mut since: Vec<Instant> = stuck.filter_map(|member| member.health().sick_by_own_word()).collect();
         since.sort_unstable();
         let until = *since.iter().rev().nth(last_needed)? + self.config.last_patience();

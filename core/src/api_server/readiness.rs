@@ -13,8 +13,9 @@ use crate::redundancy::placement::hardware::HardwareName;
 
 /// Returns how many copies a new version needs, if the servers for which `fits` holds can store it.
 ///
-/// In a cluster of three data servers or more, those that are missing, full or have failed never lower the quorum. Of two, one
-/// is enough, because any failure would otherwise stop all writes. A disk that is only stuck is waited for even then.
+/// In a cluster of three data servers or more, those that are missing, full, stuck or have failed never lower the quorum. Of two,
+/// one is enough, because any failure would otherwise stop all writes. A disk that has only just become stuck may be spinning
+/// up, so a write waits for it before it begins (see `disks.rs`).
 ///
 /// An API server that has just started may know only some of the data servers. Until all have had time to send a
 /// heartbeat, it assumes that there are enough. Otherwise the first versions would be acknowledged with fewer copies
@@ -26,7 +27,7 @@ pub(super) fn copies_now(
     membership: &Membership,
     fits: impl Fn(&Member) -> bool,
 ) -> usize {
-    let counts = |member: &Member| fits(member) || (member.health().has_stuck_disk() && !member.is_draining());
+    let counts = |member: &Member| fits(member) || (may_take_writes_again(member) && !is_small(membership));
     // There is no need to count more servers than copies.
     let servers = membership.members().filter(|(_, member)| counts(member)).take(copies.most()).count();
     let all_were_heard = membership.longest_up(now) >= config.timing.introduction();
@@ -38,6 +39,16 @@ pub(super) fn copies_now(
     let possible = copies.among(servers);
     let usual = copies.among(cluster_size);
     if cluster_size >= USUAL_COPIES && quorum_of(possible) < quorum_of(usual) { usual } else { possible }
+}
+
+/// Whether the cluster has at most two data servers, including the missing ones.
+pub(super) fn is_small(membership: &Membership) -> bool {
+    staying_members(membership).chain(membership.missed_of_ours()).take(USUAL_COPIES).count() < USUAL_COPIES
+}
+
+/// Whether its disk is stuck, which may end at any moment.
+pub(super) fn may_take_writes_again(member: &Member) -> bool {
+    member.health().has_stuck_disk() && !member.is_draining()
 }
 
 /// The members that can hold versions, and are not leaving the cluster.

@@ -273,6 +273,10 @@ impl Future for Request {
 fn unless_refused(answer: Result<Answer, oneshot::Canceled>) -> Result<Answer, TransferFailure> {
     match answer {
         Ok(Answer::Response(DataResponse::Refused(Refusal::NoSpace))) => Err(TransferFailure::Full),
+        // Its status would not tell this from a disk that is only busy.
+        Ok(Answer::Response(DataResponse::Refused(Refusal::DiskFailed { reason }))) => {
+            Err(TransferFailure::BrokenOff { reason })
+        }
         Ok(Answer::Response(DataResponse::Refused(refusal))) => {
             Err(TransferFailure::Refused { status: refusal.status() })
         }

@@ -92,6 +92,8 @@ pub(in super::super) struct PutVersion {
     /// This and the next are replaced when sending begins.
     blob: BlobId,
     write: QuorumWrite,
+    /// Whether one copy is enough if the other one's disk fails (see `sending`).
+    may_lose_one_of_two: bool,
     /// The servers that have made a coded write of this request fail.
     avoided: Vec<ServerAddress>,
     uploads: BTreeMap<OperationId, ServerAddress>,
@@ -197,6 +199,7 @@ impl PutVersion {
             declared_bytes,
             blob,
             write: QuorumWrite::new(1),
+            may_lose_one_of_two: false,
             avoided: Vec::new(),
             uploads,
             resendable,

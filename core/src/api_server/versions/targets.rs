@@ -87,10 +87,11 @@ impl Targets<'_> {
 }
 
 /// Whether the server accepts objects and has room for this one, as far as both sizes are known. Seed nodes store
-/// neither the description of a blob nor its checksum, so they are not used. Some blobs may also go to a full disk.
+/// neither the description of a blob nor its checksum, so they are not used. Some blobs may also go to a full disk,
+/// but none to one that has failed or hangs.
 pub(super) fn has_room(member: &Member, description: &Description, declared_bytes: Option<u64>) -> bool {
     match member.details() {
-        Some(details) if description.may_use_reserve() => !details.draining,
+        Some(_) if description.may_use_reserve() => member.accepts_writes() || member.is_full(),
         Some(details) => details.accepts_writes && declared_bytes.unwrap_or(0) <= member.room_bytes(),
         None => false,
     }

@@ -39,6 +39,7 @@ use crate::redundancy::erasure::{Code, Shard};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QuorumWrite {
     copies: usize,
+    accepts_single_copy: bool,
     targets: BTreeMap<ServerAddress, Target>,
     code: Option<Code>,
     /// What each target gets, if there is a code.
@@ -90,7 +91,7 @@ impl QuorumWrite {
     #[must_use]
     pub fn new(copies: usize) -> Self {
         assert!(copies > 0, "there is at least one copy");
-        Self { copies, targets: BTreeMap::new(), code: None, shards: BTreeMap::new() }
+        Self { copies, accepts_single_copy: false, targets: BTreeMap::new(), code: None, shards: BTreeMap::new() }
     }
 
     /// Records that a copy is being sent to this server.
@@ -125,6 +126,11 @@ impl QuorumWrite {
         if let Some(target @ Target::Sending) = self.targets.get_mut(server) {
             *target = Target::Stalled;
         }
+    }
+
+    /// Lets an upload of copies succeed with one of them.
+    pub(crate) const fn accept_single_copy(&mut self) {
+        self.accepts_single_copy = true;
     }
 
     /// Decides the next step. `may_send` says whether another copy is possible: the body can be sent (again), and there
@@ -165,6 +171,7 @@ impl QuorumWrite {
     pub const fn quorum(&self) -> usize {
         match self.code {
             Some(code) => code.quorum(),
+            None if self.accepts_single_copy => 1,
             None => quorum_of(self.copies),
         }
     }

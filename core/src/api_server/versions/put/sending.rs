@@ -3,6 +3,9 @@
 //! If a copy stalls, the body is sent to another server as well, as long as it is held in memory. If there is no other server,
 //! the request waits for the stalled ones. With a quorum it waits two seconds. Without one it waits while
 //! their processes live: their disks may be spinning up.
+//!
+//! On a machine with two disks, a write needs both copies. But if one disk fails during the write, or takes longer than spinning
+//! up does, the other copy is enough, as it is for all later writes. Between machines, the network may be at fault instead.
 
 use alloc::vec::Vec;
 
@@ -10,7 +13,7 @@ use super::{Progress, PutVersion};
 use crate::api_server::context::Context;
 use crate::api_server::messages::versions::VersionEffect;
 use crate::api_server::messages::{ApiEffect, UploadTerms};
-use crate::api_server::readiness::copies_now;
+use crate::api_server::readiness::{copies_now, is_small};
 use crate::api_server::versions::targets::{Targets, has_room};
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
@@ -48,6 +51,8 @@ impl PutVersion {
             let fits = |member: &_| has_room(member, &self.description, self.declared_bytes);
             let copies = copies_now(context.now, context.config, wanted.copies, context.membership, fits);
             self.write = QuorumWrite::new(copies);
+            let has_two_own_disks = copies == 2 && context.own_disks.is_some() && is_small(context.membership);
+            self.may_lose_one_of_two = has_two_own_disks && wanted.copies.among(1) == 1;
             self.targets().next(copies, context)
         });
         let begun: Vec<_> =
@@ -76,6 +81,11 @@ impl PutVersion {
             }
             UploadOutcome::Failed { failure, resendable } => {
                 self.resendable &= resendable;
+                // A disk that refuses with a status is only busy.
+                let is_disk_at_fault = !matches!(failure, TransferFailure::Refused { .. } | TransferFailure::GivenUp);
+                if self.may_lose_one_of_two && is_disk_at_fault {
+                    self.write.accept_single_copy();
+                }
                 self.write.failed(&server, failure);
             }
             UploadOutcome::BodyFault(fault) => {
@@ -98,6 +108,9 @@ impl PutVersion {
     pub(in crate::api_server) fn stalls(&mut self, upload: OperationId, context: &mut Context<'_>) {
         if self.write.code().is_some() {
             return self.shard_is_slow(upload, context);
+        }
+        if self.may_lose_one_of_two && context.pending.is_overdue(context.now, upload, context.config.last_patience()) {
+            self.write.accept_single_copy();
         }
         let has_quorum = self.write.can_succeed_with(0);
         let Some(server) = self.uploads.get(&upload).filter(|_| self.resendable || has_quorum) else { return };
@@ -184,8 +197,15 @@ impl PutVersion {
     fn watch_last_uploads(&mut self, context: &mut Context<'_>) {
         if self.write.can_succeed_with(0) {
             self.quorum_at.get_or_insert(context.now);
+        }
+        if self.write.stored_alike() >= self.least_quorum() {
             self.uploads.keys().for_each(|upload| context.pending.watch(context.now, *upload));
         }
+    }
+
+    /// The fewest copies or shards with which this write may succeed.
+    const fn least_quorum(&self) -> usize {
+        if self.may_lose_one_of_two { 1 } else { self.write.quorum() }
     }
 
     fn body_fault(&mut self, fault: BodyFault, context: &mut Context<'_>) {
@@ -216,7 +236,8 @@ impl PutVersion {
             let (shards, terms) = (copies.into_iter().filter_map(with_shard).collect(), self.terms(context));
             VersionEffect::UploadShards { request, shards, blob, description, quorum: code.quorum(), terms }
         } else {
-            let (quorum, terms) = (self.write.quorum(), self.terms(context));
+            let quorum = self.least_quorum();
+            let terms = self.terms(context);
             VersionEffect::UploadCopies { request, copies, blob, description, quorum, terms }
         };
         context.effects.push(effect.into());
@@ -244,7 +265,12 @@ impl PutVersion {
     }
 
     fn terms(&self, context: &Context<'_>) -> UploadTerms {
-        let standstill_patience = context.config.timeout_with_others();
+        // One of two disks gets the time to spin up, although the body could go on without it.
+        let standstill_patience = if self.may_lose_one_of_two {
+            context.config.last_patience()
+        } else {
+            context.config.timeout_with_others()
+        };
         // Any copy may turn out to be needed. One that stalls is replaced long before this time is over.
         let held_patience = context.config.last_patience();
         UploadTerms { held_patience, standstill_patience, ..UploadTerms::for_body(self.declared_bytes, context.config) }
