@@ -35,7 +35,7 @@ impl OwnDisks {
         }
         let counted = || self.all.iter().filter(|disk| !membership.is_forgotten(disk));
         let (all, present) = (counted().count(), counted().filter(|disk| works(membership, disk)).count());
-        // Between equal halves, a mirror decides by itself: it refuses writes without its tie-breaker.
+        // With a mirror, any half may write: the other half cannot start without it.
         let wins_tie = self.home.as_ref().is_none_or(|home| works(membership, home));
         // A single disk has no other half, and it may still be able to delete.
         (all > 1 && !may_write(present, all - present, wins_tie)).then(|| {

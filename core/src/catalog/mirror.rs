@@ -5,8 +5,8 @@
 //! when all members have synced it, so any one of them is enough for the next start.
 //!
 //! A member that fails is dropped, and its copy becomes stale. A start must not take such a copy for a current one, even if it is
-//! the only one left. So the members are named in an [`Epoch`], which is stored on a majority of the data disks before the next
-//! commit is acknowledged. Any later majority includes one of these disks.
+//! the only one left. So the members are named in an [`Epoch`], which is stored on at least half of the [`Voters`] before the
+//! next commit is acknowledged. A start reads more than half of them, and so one of these disks.
 //!
 //! | part           | decides                                                                       |
 //! |----------------|-------------------------------------------------------------------------------|

@@ -30,7 +30,8 @@ struct Mirror {
     filling: Option<Filling>,
     survives: usize,
     survives_with_writes: usize,
-    tie_breaker: Option<String>,
+    survives_while_stopped: usize,
+    voters: Vec<String>,
     dropped_copies: u64,
     repaired_pages: u64,
 }
@@ -65,7 +66,8 @@ impl CatalogCopies {
             filling,
             survives: status.survives,
             survives_with_writes: status.survives_with_writes,
-            tie_breaker: status.tie_breaker.map(|disk| disk.to_string()),
+            survives_while_stopped: status.survives_while_stopped,
+            voters: status.voters.iter().map(ToString::to_string).collect(),
             dropped_copies: status.dropped_copies,
             repaired_pages: status.repaired_pages,
         };
@@ -73,9 +75,7 @@ impl CatalogCopies {
         if let Some(filling) = &status.filling {
             lines.push(format!("filling a new copy in {}: {}% done", filling.copy.directory, filling.percent()));
         }
-        if status.survives_with_writes < status.survives {
-            lines.push(describe_confirmation(status));
-        }
+        lines.extend(describe_confirmation(status));
         Self { mirror: Some(mirror), fault_tolerance: lines, ..Self::default() }
     }
 
@@ -130,18 +130,20 @@ fn describe_copies(status: &MirrorStatus) -> String {
     format!("{count}, in {}; {tolerance}", directories.join(", "))
 }
 
-/// Says after which loss the remaining disks are no majority.
-fn describe_confirmation(status: &MirrorStatus) -> String {
-    let loss = match status.tie_breaker {
-        Some(disk) => {
-            // The operator knows a directory better than an ID, but the tie-breaker need not hold a copy.
-            let copy = status.copies.iter().find(|copy| copy.disk == Some(disk));
-            let name = copy.map_or_else(|| disk.to_string(), |copy| copy.directory.clone());
-            format!("half of the disks, including the tie-breaker {name}")
-        }
-        None => "more than half of the disks".to_owned(),
+/// Says after which loss the catalog survives, but the store cannot go on by itself.
+fn describe_confirmation(status: &MirrorStatus) -> Option<String> {
+    let one_more_than = |survived: usize| match survived {
+        0 => "a disk fails".to_owned(),
+        survived => format!("{} disks fail", survived + 1),
     };
-    format!("after the loss of {loss}, writes need your confirmation (`--recover-without-missing-disks`)")
+    let case = if status.survives_with_writes < status.survives {
+        format!("if {}, writes need", one_more_than(status.survives_with_writes))
+    } else if status.survives_while_stopped < status.survives {
+        format!("if {} while the server is stopped, its next start needs", one_more_than(status.survives_while_stopped))
+    } else {
+        return None;
+    };
+    Some(format!("{case} your confirmation (`--recover-without-missing-disks`)"))
 }
 
 #[cfg(test)]
@@ -162,6 +164,7 @@ mod tests {
             copies: vec![copy_on(1), copy_on(2), copy_on(3)],
             survives: 2,
             survives_with_writes: 2,
+            survives_while_stopped: 2,
             ..MirrorStatus::default()
         }
     }
@@ -191,14 +194,14 @@ mod tests {
     }
 
     #[test]
-    fn a_loss_that_stops_writes_is_named() {
-        for (tie_breaker, loss) in [
-            (Some(DiskId::new(2)), "of half of the disks, including the tie-breaker /d2, writes need"),
-            (None, "of more than half of the disks, writes need"),
+    fn a_loss_that_needs_a_confirmation_is_named() {
+        for (survives_with_writes, survives_while_stopped, case) in [
+            (2, 1, "if 2 disks fail while the server is stopped, its next start needs your confirmation"),
+            (0, 0, "if a disk fails, writes need your confirmation"),
         ] {
-            let status = MirrorStatus { survives_with_writes: 1, tie_breaker, ..three_copies() };
+            let status = MirrorStatus { survives_with_writes, survives_while_stopped, ..three_copies() };
             let described = CatalogCopies::mirrored(&status);
-            assert!(described.lines()[1].contains(loss), "{described:?}");
+            assert!(described.lines()[1].starts_with(case), "{described:?}");
         }
     }
 

@@ -95,7 +95,7 @@ impl DataServer<'_> {
         read_json(response?).await
     }
 
-    /// Whether a mirrored catalog has a copy on this disk, or relies on it as the tie-breaker. Returns false if the API server
+    /// Whether a mirrored catalog has a copy on this disk, or counts it towards its majority. Returns false if the API server
     /// does not say, for example because the access key may not read the status.
     pub(super) async fn is_needed_by_catalog(&self) -> bool {
         let Client::Via(servers) = &self.client else { return false };
@@ -105,7 +105,8 @@ impl DataServer<'_> {
         let mirror = &view["catalog"]["mirror"];
         let disk = self.address.as_str();
         let mut copies = mirror["copies"].as_array().into_iter().flatten();
-        mirror["tie_breaker"] == disk || copies.any(|copy| copy["disk"] == disk)
+        let mut voters = mirror["voters"].as_array().into_iter().flatten();
+        voters.any(|voter| voter == disk) || copies.any(|copy| copy["disk"] == disk)
     }
 
     /// Tells the other data servers that this one, which is drained, has left. API

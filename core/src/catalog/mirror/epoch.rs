@@ -35,32 +35,46 @@ impl FromStr for CopyId {
 /// Orders the epochs. No two epochs have the same number.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct EpochNumber {
-    /// Each start reserves a term on a majority of the disks, before it writes an epoch.
+    /// Each start reserves a term on a quorum of the disks, before it writes an epoch.
     pub term: u64,
     /// Counts the epochs of one term.
     pub step: u64,
 }
 
-/// The data disks whose majority decides.
+/// The data disks that decide which epoch counts.
+///
+/// A start reads more than half of them, and a running server writes to at least half. So each start meets each epoch that was in
+/// effect. Two halves need not meet, because only one process runs at a time, and it has begun with a start.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Voters {
     #[serde(with = "stored_disks")]
     pub disks: BTreeSet<DiskId>,
-    /// Of two equal halves, the one with this disk counts as the majority.
-    #[serde(with = "stored_disk")]
-    pub tie_breaker: DiskId,
+    /// Only release 0.2.0 has named one. The half with this disk may start alone, so the other half may not write.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "stored_disk")]
+    pub tie_breaker: Option<DiskId>,
 }
 
 impl Voters {
-    /// Whether these disks are a majority. Any two majorities have a disk in common.
     #[must_use]
-    pub fn is_quorum(&self, present: &BTreeSet<DiskId>) -> bool {
+    pub const fn new(disks: BTreeSet<DiskId>) -> Self {
+        Self { disks, tie_breaker: None }
+    }
+
+    /// Whether these disks are enough for a start.
+    #[must_use]
+    pub fn is_start_quorum(&self, present: &BTreeSet<DiskId>) -> bool {
         let votes = self.disks.intersection(present).count();
         match (2 * votes).cmp(&self.disks.len()) {
             Ordering::Greater => true,
-            Ordering::Equal => present.contains(&self.tie_breaker),
+            Ordering::Equal => self.tie_breaker.is_some_and(|disk| present.contains(&disk)),
             Ordering::Less => false,
         }
+    }
+
+    /// Whether each start finds what these disks have stored, because the other voters cannot start without them.
+    #[must_use]
+    pub fn is_write_quorum(&self, stored: &BTreeSet<DiskId>) -> bool {
+        !self.is_start_quorum(&(&self.disks - stored))
     }
 }
 
@@ -70,15 +84,25 @@ pub struct Epoch {
     pub number: EpochNumber,
     pub members: BTreeSet<CopyId>,
     pub voters: Voters,
-    /// While the voters change, the old and the new majority must both agree.
+    /// While the voters change, each quorum must be one of both the old and the new voters.
     pub former_voters: Option<Voters>,
 }
 
 impl Epoch {
-    /// Whether these disks may decide.
+    /// See [`Voters::is_start_quorum`].
     #[must_use]
-    pub fn is_quorum(&self, present: &BTreeSet<DiskId>) -> bool {
-        self.voters.is_quorum(present) && self.former_voters.as_ref().is_none_or(|former| former.is_quorum(present))
+    pub fn is_start_quorum(&self, present: &BTreeSet<DiskId>) -> bool {
+        self.all_voters().all(|voters| voters.is_start_quorum(present))
+    }
+
+    /// See [`Voters::is_write_quorum`].
+    #[must_use]
+    pub fn is_write_quorum(&self, stored: &BTreeSet<DiskId>) -> bool {
+        self.all_voters().all(|voters| voters.is_write_quorum(stored))
+    }
+
+    pub(super) fn all_voters(&self) -> impl Iterator<Item = &Voters> {
+        self.former_voters.iter().chain([&self.voters])
     }
 }
 
@@ -112,19 +136,19 @@ impl Ballot {
 }
 
 mod stored_disk {
-    use alloc::string::String;
+    use alloc::string::{String, ToString as _};
 
     use serde::de::Error as _;
-    use serde::{Deserialize as _, Deserializer, Serializer};
+    use serde::{Deserialize as _, Deserializer, Serialize as _, Serializer};
 
     use crate::base::address::DiskId;
 
-    pub(super) fn serialize<S: Serializer>(disk: &DiskId, to: S) -> Result<S::Ok, S::Error> {
-        to.collect_str(disk)
+    pub(super) fn serialize<S: Serializer>(disk: &Option<DiskId>, to: S) -> Result<S::Ok, S::Error> {
+        disk.map(|disk| disk.to_string()).serialize(to)
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<DiskId, D::Error> {
-        String::deserialize(from)?.parse().map_err(D::Error::custom)
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<DiskId>, D::Error> {
+        String::deserialize(from)?.parse().map(Some).map_err(D::Error::custom)
     }
 }
 
@@ -159,17 +183,27 @@ mod tests {
 
     proptest! {
         #[test]
-        fn of_some_disks_and_the_rest_exactly_one_is_a_quorum(all: u8, some: u8) {
-            let voters = Voters { disks: disks(all | 1), tie_breaker: DiskId::new(0) };
-            prop_assert_ne!(voters.is_quorum(&disks(some)), voters.is_quorum(&disks(!some)));
+        fn each_start_meets_each_write(all: u8, read: u8, written: u8, has_tie_breaker: bool) {
+            let voters = Voters { disks: disks(all | 1), tie_breaker: has_tie_breaker.then_some(DiskId::new(0)) };
+            let both_decide = voters.is_start_quorum(&disks(read)) && voters.is_write_quorum(&disks(written));
+            prop_assert!(!both_decide || (all | 1) & read & written != 0);
         }
     }
 
     #[test]
     fn a_ballot_keeps_its_stored_form() {
-        let ballot = Ballot::first(Voters { disks: disks(0b110), tie_breaker: DiskId::new(1) });
-        let stored = r#"{"reserved_term":0,"epoch":{"number":{"term":0,"step":0},"members":[{"term":0,"number":0}],"voters":{"disks":["disk-000000000001","disk-000000000002"],"tie_breaker":"disk-000000000001"},"former_voters":null}}"#;
+        let ballot = Ballot::first(Voters::new(disks(0b110)));
+        let stored = r#"{"reserved_term":0,"epoch":{"number":{"term":0,"step":0},"members":[{"term":0,"number":0}],"voters":{"disks":["disk-000000000001","disk-000000000002"]},"former_voters":null}}"#;
         assert_eq!(serde_json::to_string(&ballot).unwrap(), stored);
         assert_eq!(serde_json::from_str::<Ballot>(stored).unwrap(), ballot);
+    }
+
+    #[test]
+    fn a_stored_tie_breaker_counts_and_is_kept() {
+        let stored = r#"{"disks":["disk-000000000001","disk-000000000002"],"tie_breaker":"disk-000000000001"}"#;
+        let voters: Voters = serde_json::from_str(stored).unwrap();
+        assert!(voters.is_start_quorum(&disks(0b010)));
+        assert!(!voters.is_write_quorum(&disks(0b100)));
+        assert_eq!(serde_json::to_string(&voters).unwrap(), stored);
     }
 }

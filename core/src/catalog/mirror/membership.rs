@@ -3,14 +3,19 @@
 //! | event                                   | ballot that is issued                 | commits are acknowledged     |
 //! |-----------------------------------------|---------------------------------------|------------------------------|
 //! | the start                               | the old epoch, with a new term        | not yet                      |
-//! | a majority has stored that              | the first epoch of the term           | once a majority has it       |
-//! | a member fails, or is no longer needed  | an epoch without it                   | once a majority has it       |
+//! | a quorum has stored that                | the first epoch of the term           | once a quorum has it         |
+//! | a member fails, or is no longer needed  | an epoch without it                   | once a quorum has it         |
 //! | a copy is filled                        | an epoch with it                      | as before                    |
-//! | disks join or leave, or the tie-breaker | an epoch with the old and new voters  | as before                    |
-//! | both majorities have stored that        | an epoch with only the new voters     | as before                    |
+//! | disks join, return or leave             | an epoch with the old and new voters  | as before                    |
+//! | only half of the voters respond         | the same, with that half as the new   | as before                    |
+//! | quorums of both have stored that        | an epoch with only the new voters     | as before                    |
+//!
+//! A *quorum* is a majority of the voters, or exactly half of them if that is also half of the store's disks. Such a half could not
+//! start again, so it makes itself the only voters. One change of the voters is issued at a time, and none is withdrawn. So if two
+//! disks hang in turn, they cannot each record that the other has no vote.
 //!
 //! A start may adopt any epoch that was issued, even if only one disk has it. That is safe, because a copy gets all commits from
-//! before the first epoch that names it, until a majority has an epoch that does not.
+//! before the first epoch that names it, until a quorum has an epoch that does not.
 //!
 //! The driver must keep these rules. `lode-sim --mirror` checks the result.
 //!
@@ -40,8 +45,8 @@ const MOST_DOUBLINGS: u32 = 8;
 /// Failures of a site's copies that are further apart are not in a row.
 const FAILURES_EXPIRE_AFTER: Duration = Duration::from_secs(2 * 3600);
 
-/// A tie-breaker that takes longer for a ballot loses its role.
-const TIE_BREAKER_TIMEOUT: Duration = Duration::from_secs(5);
+/// A site that takes longer for a ballot counts as hanging.
+const BALLOT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Names a site during one run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -86,7 +91,7 @@ pub enum MirrorInput {
     /// The disk of this site has left the store.
     SiteRemoved(SiteId),
     /// The data disks of the store, including those that are absent, but not those that are being drained. A voter that is not
-    /// among them loses its vote. That takes the old majority, so a disk must be left out here before it is taken away.
+    /// among them loses its vote. That takes a quorum of the old voters, so a disk must be left out here before it is taken away.
     DisksChanged(BTreeSet<DiskId>),
     RoomMeasured(SiteId, Room),
     /// Completes [`MirrorEffect::StoreBallot`]. A ballot that a later one has overtaken needs no answer.
@@ -144,16 +149,16 @@ pub struct Membership {
     /// The latest ballot.
     ballot: Ballot,
     issued_at: Instant,
-    /// Whether a majority has stored the latest ballot.
+    /// Whether a quorum has stored the latest ballot.
     is_committed: bool,
-    /// The latest epoch that a majority has stored, or the one that the start has adopted. Once commits were unblocked, the next
+    /// The latest epoch that a quorum has stored, or the one that the start has adopted. Once commits were unblocked, the next
     /// start adopts this epoch or a later one.
     confirmed: Epoch,
     blocked: Option<Blocked>,
     has_failed: bool,
 }
 
-/// No commit may be acknowledged until a majority has stored this ballot, or a later one.
+/// No commit may be acknowledged until a quorum has stored this ballot, or a later one.
 #[derive(Debug, Clone, Copy)]
 struct Blocked {
     since: Instant,
@@ -187,7 +192,7 @@ impl Membership {
         }
     }
 
-    /// Since when commits have been waiting for a majority. A commit that all members have synced may be acknowledged only while
+    /// Since when commits have been waiting for a quorum. A commit that all members have synced may be acknowledged only while
     /// this is `None`. The same goes for copying it to the database files, in a checkpoint.
     #[must_use]
     pub fn blocked_since(&self) -> Option<Instant> {
@@ -324,7 +329,7 @@ impl Membership {
         }
     }
 
-    /// Takes the next step, if a majority has stored the latest ballot.
+    /// Takes the next step, if a quorum has stored the latest ballot.
     fn advance(&mut self, now: Instant, effects: &mut Vec<MirrorEffect>) {
         if self.blocked.is_some_and(|blocked| self.is_on_quorum(blocked.needed)) {
             self.blocked = None;
@@ -354,12 +359,21 @@ impl Membership {
 
     /// The voters whose majority the next start may need.
     fn possible_voters(&self) -> impl Iterator<Item = &Voters> {
-        let epochs = [&self.confirmed, &self.ballot.epoch];
-        epochs.into_iter().flat_map(|epoch| epoch.former_voters.iter().chain([&epoch.voters]))
+        self.confirmed.all_voters().chain(self.ballot.epoch.all_voters())
     }
 
     fn is_on_quorum(&self, number: BallotNumber) -> bool {
-        self.ballot.epoch.is_quorum(&self.disks_where(|state| state.stored >= Some(number)))
+        let stored = self.disks_where(|state| state.stored >= Some(number));
+        self.ballot.epoch.all_voters().all(|voters| self.is_quorum(voters, &stored))
+    }
+
+    /// Whether the server may go on with these disks. Otherwise halves of halves would leave a large store with a single disk.
+    fn is_quorum(&self, voters: &Voters, disks: &BTreeSet<DiskId>) -> bool {
+        voters.is_start_quorum(disks) || (voters.is_write_quorum(disks) && self.is_half_of_store(disks))
+    }
+
+    fn is_half_of_store(&self, disks: &BTreeSet<DiskId>) -> bool {
+        self.disks.as_ref().is_none_or(|in_store| 2 * disks.len() >= in_store.len())
     }
 
     fn disks_where(&self, is_wanted: impl Fn(&SiteState) -> bool) -> BTreeSet<DiskId> {
@@ -373,22 +387,24 @@ impl Membership {
 
     /// Whether the site is responsive, or has not had the time to show it.
     fn may_be_responsive(&self, now: Instant, state: &SiteState) -> bool {
-        let may_be_writing = state.resend_at.is_none() && now < self.issued_at + TIE_BREAKER_TIMEOUT;
+        let may_be_writing = state.resend_at.is_none() && now < self.issued_at + BALLOT_TIMEOUT;
         self.is_responsive(state) || (state.site.is_healthy && may_be_writing)
     }
 
-    /// The voters that the store should have, if they differ from the present ones. A disk that fails keeps its vote until it
-    /// leaves the store, so that a minority can never become the majority by itself.
+    /// The voters that the store should have, if they differ from the present ones. A disk that fails keeps its vote while the
+    /// others are a majority, so that it can still help a start.
     fn better_voters(&self, now: Instant) -> Option<Voters> {
         let present = &self.ballot.epoch.voters;
         let in_store = self.disks.as_ref()?;
         let responsive = &self.disks_where(|state| self.is_responsive(state)) & in_store;
-        let disks = &(&present.disks & in_store) | &responsive;
-        let keeps_role = disks.contains(&present.tie_breaker)
-            && self.disks_where(|state| self.may_be_responsive(now, state)).contains(&present.tie_breaker);
-        let tie_breaker = if keeps_role { present.tie_breaker } else { *responsive.first()? };
-        let voters = Voters { disks, tie_breaker };
+        let mut voters = Voters::new(&(&present.disks & in_store) | &responsive);
+        let could_start = voters.is_start_quorum(&self.disks_where(|state| self.may_be_responsive(now, state)));
+        // Without a member, a start would have nothing to open, and the disk with the member would lose its vote for nothing.
+        let has_member = self.member_sites().any(|state| self.is_responsive(state));
+        if !could_start && has_member && self.is_half_of_store(&responsive) {
+            voters = Voters::new(responsive.clone());
+        }
         // An epoch that its own voters cannot store would block the next drop of a member.
-        (voters != *present && voters.is_quorum(&responsive)).then_some(voters)
+        (voters != *present && voters.is_start_quorum(&responsive)).then_some(voters)
     }
 }

@@ -4,7 +4,7 @@
 //! |-----------------------------------------------------------------------|----------------------------------|
 //! | no complete copy                                                      | lost                             |
 //! | a member that a check has found damaged                               | damaged                          |
-//! | no majority                                                           | read the newest copy only        |
+//! | no majority of the highest epoch's voters                             | read the newest copy only        |
 //! | a majority, but too few of its ballots can be read                    | the newest copy is a backup      |
 //! | no member of the highest epoch                                        | the newest copy is a backup      |
 //! | members whose journals have all lost a synced transaction             | none can be trusted              |
@@ -90,10 +90,10 @@ impl Findings {
         }
         // A stale copy can look newer than a member, by a commit or a restart of the journal that was never acknowledged.
         let newest_member = self.newest(|id| epoch.members.contains(id));
-        if !epoch.is_quorum(&self.present) {
+        if !epoch.is_start_quorum(&self.present) {
             return StartDecision::ReadOnly(newest_member.unwrap_or(newest_of_all));
         }
-        if !epoch.is_quorum(&self.ballots.keys().copied().collect()) {
+        if !epoch.is_start_quorum(&self.ballots.keys().copied().collect()) {
             return StartDecision::Outdated(newest_member.unwrap_or(newest_of_all), Doubt::TooFewBallots);
         }
         let Some(newest) = newest_member else {
@@ -139,8 +139,7 @@ mod tests {
 
     /// Four of six disks are present. The copies 0 and 1 are members, and the others are stale.
     fn findings(copies: &[(u64, FoundCopy)]) -> Findings {
-        let mut ballot =
-            Ballot::first(Voters { disks: (0..6).map(DiskId::new).collect(), tie_breaker: DiskId::new(5) });
+        let mut ballot = Ballot::first(Voters::new((0..6).map(DiskId::new).collect()));
         ballot.epoch.members = [id(0), id(1)].into();
         let present: BTreeSet<_> = (0..4).map(DiskId::new).collect();
         let ballots = present.iter().map(|disk| (*disk, ballot.clone())).collect();

@@ -1,5 +1,6 @@
 //! What operators are told about a mirrored catalog.
 
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -17,11 +18,14 @@ pub struct MirrorStatus {
     pub catalog_directories: Vec<String>,
     /// A current copy is left after the failure of any set of this many devices.
     pub survives: usize,
-    /// Writes continue without the operator's confirmation after the failure of any set of this many devices. This is less than
-    /// `survives` if the remaining disks would not be a majority, as with two or four disks.
+    /// The running server goes on writing after the failure of any set of this many devices. This is less than `survives` if
+    /// fewer than half of the disks would remain.
     pub survives_with_writes: usize,
-    /// The disk that decides between two equal halves. `None` if the number of voters is odd.
-    pub tie_breaker: Option<DiskId>,
+    /// The next start needs no confirmation if any set of this many devices fails while no server runs. This is less than
+    /// `survives_with_writes` if exactly half of the disks would remain, as with two or four disks.
+    pub survives_while_stopped: usize,
+    /// The disks that count towards the majority that the next start needs.
+    pub voters: BTreeSet<DiskId>,
     /// Whether writes are refused, because too few disks work to record which copies are current.
     pub lacks_majority: bool,
     /// For how long a `lode catalog` command has been holding the write lock. `None` if no command holds it.

@@ -6,6 +6,8 @@
 //! | recover its catalog        | more filled disks than absent ones, if the others cannot hold all copies of an object  |
 //! | make disks of its folders  | filled disks that could take writes, if it replaces no more than the setting survives  |
 //!
+//! A [mirrored catalog](crate::catalog::mirror) is on no single disk. It decides by itself whether a half may start.
+//!
 //! So the disks of a recovery always overlap with those of each write before it. A new disk is *unfilled* until all copies
 //! were made once: before that, it may lack what it should hold.
 
@@ -27,13 +29,15 @@ pub struct Attendance {
     pub unread: BTreeSet<DiskId>,
     /// Whether the operator has said to do without the others.
     pub is_enough: bool,
+    /// Whether they know their copy of a mirrored catalog to be current. `None` if they have no such copy.
+    pub has_current_mirror: Option<bool>,
 }
 
 impl Attendance {
     /// These disks work. All are filled, and have seen the present catalog being made.
     #[must_use]
     pub const fn new(working: BTreeSet<DiskId>) -> Self {
-        Self { working, unfilled: BTreeSet::new(), unread: BTreeSet::new(), is_enough: false }
+        Self { working, unfilled: BTreeSet::new(), unread: BTreeSet::new(), is_enough: false, has_current_mirror: None }
     }
 
     fn filled(&self) -> usize {
@@ -70,7 +74,8 @@ impl DiskSet {
     #[must_use]
     pub fn admits_new_disks(&self, copies: Copies, attendance: &Attendance) -> bool {
         let Some(own) = self.catalog.own() else { return true };
-        let (absent, has_catalog) = (self.absent(attendance), attendance.working.contains(&own.disk));
+        let absent = self.absent(attendance);
+        let has_catalog = attendance.has_current_mirror.unwrap_or_else(|| attendance.working.contains(&own.disk));
         let is_survived = self.replaced.is_empty() || self.empty(attendance) < copies.most();
         attendance.is_enough || absent == 0 || (is_survived && may_write(attendance.filled(), absent, has_catalog))
     }

@@ -1,12 +1,10 @@
 //! The message that `lode server` prints once it is ready: where it listens, how much it can store, and what it survives.
 
 use std::borrow::Cow;
-use std::cmp::Ordering;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 
-use lode_core::base::address::DiskId;
 use lode_core::catalog::mirror::{CopyStatus, MirrorStatus};
 use lode_core::redundancy::erasure::{Code, Redundancy};
 use lode_core::redundancy::space::Capacity;
@@ -123,7 +121,7 @@ impl Announcement {
             region: settings.region.clone().unwrap_or_default(),
         };
         let text = if args.json { facts.to_json() } else { facts.to_text(args) };
-        let warnings = warnings(store, settings, copies, mirror.as_ref());
+        let warnings = warnings(store, settings, copies);
         Self { text, status: format!("API: {}", facts.api.url()), warnings }
     }
 
@@ -261,16 +259,7 @@ fn catalog_copies(store: &Store, mirror: Option<&MirrorStatus>, spare_disks: Opt
     CatalogCopies::single(&copy, spare_disks.unwrap_or(0))
 }
 
-/// Whether a mirrored catalog takes writes with these disks.
-fn has_majority(mirror: &MirrorStatus, working: &BTreeSet<DiskId>, missing_disks: usize) -> bool {
-    match working.len().cmp(&missing_disks) {
-        Ordering::Greater => true,
-        Ordering::Equal => mirror.tie_breaker.is_none_or(|disk| working.contains(&disk)),
-        Ordering::Less => false,
-    }
-}
-
-fn warnings(store: &Store, settings: &Settings, copies: usize, mirror: Option<&MirrorStatus>) -> Vec<String> {
+fn warnings(store: &Store, settings: &Settings, copies: usize) -> Vec<String> {
     let mut warnings = Vec::new();
     for disk in store.missing() {
         warnings.push(format!(
@@ -288,11 +277,11 @@ fn warnings(store: &Store, settings: &Settings, copies: usize, mirror: Option<&M
             dirs.join(", ")
         ));
     }
-    if mirror.is_some_and(|mirror| !has_majority(mirror, &store.working(), store.missing().len())) {
+    if store.mirror.is_some() && !store.takes_writes() {
         let message = "nothing can be written, because half of the disks or more are missing: reconnect them, or restart \
              with --recover-without-missing-disks and then run `lode forget` for those that are lost";
         warnings.push(message.to_owned());
-    } else if mirror.is_none() && !store.set.takes_writes(&store.working()) {
+    } else if !store.takes_writes() {
         let message = "nothing can be written, because more than half of the disks are missing: reconnect them, or run `lode \
              forget` for those that are lost";
         warnings.push(message.to_owned());
@@ -318,21 +307,5 @@ fn describe_root_key(root: &ChosenRootKey) -> String {
         KeySource::Given(place) => format!("{}, from {place}", root.key.access_key()),
         KeySource::Stored(file) => format!("{}, stored in {}", root.key.access_key(), file.display()),
         KeySource::Generated(file) => format!("{}, generated and stored in {}", root.key.access_key(), file.display()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn half_of_the_disks_are_a_majority_only_with_the_tie_breaker() {
-        let mirror = MirrorStatus { tie_breaker: Some(DiskId::new(1)), ..MirrorStatus::default() };
-        let with_tie_breaker = BTreeSet::from([1, 2].map(DiskId::new));
-        let without_tie_breaker = BTreeSet::from([3, 4].map(DiskId::new));
-        assert!(has_majority(&mirror, &with_tie_breaker, 2));
-        assert!(!has_majority(&mirror, &with_tie_breaker, 3));
-        assert!(has_majority(&mirror, &without_tie_breaker, 1));
-        assert!(!has_majority(&mirror, &without_tie_breaker, 2));
     }
 }

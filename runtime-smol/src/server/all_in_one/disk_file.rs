@@ -2,7 +2,7 @@
 //!
 //! | member         | content                                                                                        |
 //! |----------------|------------------------------------------------------------------------------------------------|
-//! | `format`       | 3 without a `settings_key`, or else 2 while the catalog is mirrored, and otherwise 1           |
+//! | `format`       | 3 without a `settings_key`, or else 4 while the catalog is mirrored, and otherwise 1           |
 //! | `disk`         | the id of this disk. All other members are the same on each disk                               |
 //! | `store`        | the id of the store, in hexadecimal                                                            |
 //! | `revision`     | rises with each change                                                                         |
@@ -28,8 +28,10 @@ use super::folder::{DISK_FILE, Dir};
 use crate::startup::args::CatalogCopies;
 
 const SINGLE_FORMAT: u64 = 1;
-const MIRRORED_FORMAT: u64 = 2;
 const DRAINED_FORMAT: u64 = 3;
+/// Format 2 has the same members, and is still read. But release 0.2.0, which accepts it, would take a ballot without a tie-breaker
+/// for a damaged one.
+const MIRRORED_FORMAT: u64 = 4;
 
 /// The content of a `disk.json`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -153,7 +155,7 @@ struct PlaceJson {
 
 impl DiskFile {
     pub(super) fn parse(bytes: &[u8]) -> Result<Self, DiskFileError> {
-        if serde_json::from_slice::<FormatOnly>(bytes).is_ok_and(|version| version.format > DRAINED_FORMAT) {
+        if serde_json::from_slice::<FormatOnly>(bytes).is_ok_and(|version| version.format > MIRRORED_FORMAT) {
             return Err(DiskFileError::Newer);
         }
         serde_json::from_slice(bytes).ok().and_then(Self::from_json).ok_or(DiskFileError::Damaged)
@@ -261,9 +263,9 @@ mod tests {
     }
 
     #[test]
-    fn only_a_mirrored_catalog_needs_format_2() {
+    fn only_a_mirrored_catalog_needs_format_4() {
         let mut file = DiskFile::parse(FORMAT_1.as_bytes()).unwrap();
-        for (series, format) in [(None, 1), (Some(Series(0xab)), 2)] {
+        for (series, format) in [(None, 1), (Some(Series(0xab)), 4)] {
             let directories = vec!["/mnt/ssd".into()];
             let mount_points = [("/mnt/ssd".into(), "/mnt".into())].into();
             file.mirroring =
@@ -278,7 +280,7 @@ mod tests {
 
     #[test]
     fn a_later_format_is_told_from_damage() {
-        assert_eq!(DiskFile::parse(br#"{"format": 4}"#), Err(DiskFileError::Newer));
+        assert_eq!(DiskFile::parse(br#"{"format": 5}"#), Err(DiskFileError::Newer));
         for end in 0..FORMAT_1.len() - 2 {
             assert_eq!(DiskFile::parse(&FORMAT_1.as_bytes()[..end]), Err(DiskFileError::Damaged));
         }

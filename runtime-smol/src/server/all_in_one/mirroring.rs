@@ -122,18 +122,28 @@ pub(super) fn stop(mirror: &Mirror, draining: impl Iterator<Item = DiskId>) -> B
     needed
 }
 
+/// What a start would find in the mirror.
+pub(super) struct Preview {
+    /// The newest copy, which is open for reading.
+    pub(super) catalog: SqliteCatalog,
+    /// Whether the disks that are present know that copy to be current.
+    pub(super) is_current: bool,
+}
+
 /// Opens the newest copy for reading, whether or not it is current.
-pub(super) fn peek(store: &Store) -> Option<SqliteCatalog> {
+pub(super) fn peek(store: &Store) -> Option<Preview> {
     let mut sites = sites::all(store, &[]);
     sites.retain(|site| store.disks.iter().all(|disk| !disk.is_new || site.disk() != Some(disk.id)));
     let survey = MirrorSurvey::read(store.mirroring.series?, &sites).ok()?;
-    let copy = match survey.decide() {
+    let decision = survey.decide();
+    let is_current = matches!(decision, StartDecision::Open(_));
+    let copy = match decision {
         StartDecision::Open(opening) => opening.newest,
         StartDecision::ReadOnly(copy) | StartDecision::Outdated(copy, _) => copy,
         StartDecision::Damaged | StartDecision::Lost => return None,
     };
     let mirror = survey.open_read_only(copy, Purpose::Command, &store.catalog_path()).ok()?;
-    open_copy(store, &mirror)
+    Some(Preview { catalog: open_copy(store, &mirror)?, is_current })
 }
 
 /// Opens the catalog in a mirror that cannot be written, even if an earlier release has left it.

@@ -41,6 +41,15 @@ impl World {
         self.would_open(&present).map(drop)
     }
 
+    /// Checks the starts of both halves, which must never go on without each other.
+    pub(super) fn check_halves(&mut self) -> Checked {
+        let mut sites: Vec<_> = self.machine.sites().collect();
+        self.random.shuffle(&mut sites);
+        let (one, other) = sites.split_at(sites.len() / 2);
+        let both_open = self.would_open(one)? & self.would_open(other)?;
+        require(!both_open, "one_history", format_args!("both {one:?} and {other:?} would start alone"))
+    }
+
     pub(super) fn would_open(&self, present: &[SiteId]) -> Result<bool, Violation> {
         let StartDecision::Open(opening) = self.machine.findings(present).decide() else { return Ok(false) };
         self.check_opening(&opening, present)?;
@@ -61,9 +70,9 @@ impl World {
             let is_kept = copies.any(|files| files.position.is_filled && self.acknowledged & !files.content() == 0);
             require(is_kept, "status_is_true", format_args!("{left:?} have no current copy, despite {status:?}"))?;
         }
-        if status.survives_with_writes > 0 {
+        if status.survives_while_stopped > 0 {
             self.coverage.count(Situation::PromiseChecked);
-            let left = self.without_devices(&healthy, status.survives_with_writes);
+            let left = self.without_devices(&healthy, status.survives_while_stopped);
             let text = format_args!("a start with {left:?} does not open, despite {status:?}");
             require(self.would_open(&left)?, "status_is_true", text)?;
         }

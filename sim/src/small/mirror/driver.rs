@@ -64,9 +64,13 @@ impl World {
         let journal = |copy: &CopyId| self.machine.files(*copy).map(|files| files.journal);
         let has_unequal_journals = opening.members.iter().any(|copy| journal(copy) != journal(&opening.newest));
 
+        let has_half_of_store = 2 * findings.present.len() == self.machine.staying_disks().len();
+
         let coverage = &mut self.coverage;
+        coverage
+            .count_if(has_half_of_store && epoch.voters.disks == findings.present, Situation::OpenedWithHalfOfStore);
         coverage.count_if(2 * votes == epoch.voters.disks.len(), Situation::OpenedWithHalf);
-        coverage.count_if(!epoch.is_quorum(&holders), Situation::OpenedWithMinorityEpoch);
+        coverage.count_if(!epoch.is_write_quorum(&holders), Situation::OpenedWithMinorityEpoch);
         coverage.count_if(epoch.former_voters.is_some(), Situation::OpenedWithJointEpoch);
         coverage.count_if(found_members < findings.copies.len(), Situation::OpenedBesideStaleCopy);
         coverage.count_if(found_members > opening.members.len(), Situation::OpenedWithEarlierGeneration);
@@ -190,7 +194,12 @@ impl World {
             let old = &process.ballot.epoch.voters;
             let new = &ballot.epoch.voters;
             self.coverage.count_if(old.disks != new.disks, Situation::VotersChanged);
-            self.coverage.count_if(old.tie_breaker != new.tie_breaker, Situation::TieBreakerMoved);
+            self.coverage.count_if(old.tie_breaker != new.tie_breaker, Situation::TieBreakerRemoved);
+            let excluded = &(&old.disks - &new.disks) & &process.disks;
+            self.coverage.count_if(!excluded.is_empty(), Situation::HalfBecameVoters);
+            self.excluded.extend(excluded);
+            let regained = self.excluded.extract_if(.., |disk| new.disks.contains(disk)).count();
+            self.coverage.count_if(regained > 0, Situation::VoteRegained);
             process.ballot = ballot.clone();
         }
         let jobs = process.jobs.entry(site).or_default();
@@ -291,7 +300,7 @@ impl World {
         Ok(true)
     }
 
-    /// Begins a commit, unless a write is under way. This does not wait for a majority; only the acknowledgement does.
+    /// Begins a commit, unless a write is under way. This does not wait for a quorum; only the acknowledgement does.
     pub(super) fn commit(&mut self) {
         if self.process.as_ref().is_some_and(|process| process.write.is_none()) {
             let commit: Commits = 1 << self.commits_begun;
@@ -326,7 +335,7 @@ impl World {
         let Some(write) = process.write.as_ref().filter(|write| write.unfinished.is_empty()) else { return };
         let change = write.change;
         if matches!(change, Change::Append(_)) && process.membership.blocked_since().is_some() {
-            return self.coverage.count(Situation::CommitWaitsForMajority);
+            return self.coverage.count(Situation::CommitWaitsForQuorum);
         }
         process.write = None;
         process.wrote_at = self.now;

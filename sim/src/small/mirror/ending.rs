@@ -1,5 +1,5 @@
 //! The second phase of a run. The faults end, and the mirror must become complete and then rest. After that, as many devices die
-//! as the status allows, and commits must go on.
+//! as the status allows, and commits must go on. So must a later start.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -80,17 +80,22 @@ impl World {
     /// Only the death of devices excuses a store that accepts no commit.
     fn check_recovery_is_needed(&self) -> Checked {
         let working = self.machine.disks_of(&self.machine.working_sites());
-        let has_majority = self.process.as_ref().is_some_and(|process| process.ballot.epoch.is_quorum(&working));
-        let is_excused = self.machine.devices.contains(&Condition::Dead) && !has_majority;
+        let is_excused = self.machine.devices.contains(&Condition::Dead) && !self.has_quorum();
         require(is_excused, "commits_go_on", format_args!("no commit is acknowledged, although {working:?} work"))
+    }
+
+    /// Whether a server runs, and enough of its voters work. All disks that are still in the store work.
+    fn has_quorum(&self) -> bool {
+        let working = self.machine.disks_of(&self.machine.working_sites());
+        self.process.as_ref().is_some_and(|process| process.ballot.epoch.is_write_quorum(&working))
     }
 
     fn check_complete(&mut self) -> Checked {
         let Some(process) = &self.process else { return Ok(()) };
         let working = self.machine.working_sites();
         let epoch = &process.ballot.epoch;
-        // Commits go on without a majority for as long as no member fails, but nothing can change.
-        if !epoch.is_quorum(&self.machine.disks_of(&working)) {
+        // Commits go on without a quorum for as long as no member fails, but nothing can change.
+        if !self.has_quorum() {
             return self.check_recovery_is_needed();
         }
         let staying = self.machine.staying_disks();
@@ -121,7 +126,9 @@ impl World {
 
     fn kill_promised_devices(&mut self) -> Checked {
         let Some(process) = &self.process else { return Ok(()) };
-        let failures = process.membership.status(self.now, |_| String::new()).survives_with_writes;
+        let status = process.membership.status(self.now, |_| String::new());
+        let is_stopped = self.random.bool();
+        let failures = if is_stopped { status.survives_while_stopped } else { status.survives_with_writes };
         if failures == 0 {
             return Ok(());
         }
@@ -131,7 +138,7 @@ impl World {
         for site in working.into_iter().filter(|site| !left.contains(site)) {
             self.set_condition(self.machine.directories[site.0].device, Condition::Dead);
         }
-        if self.random.bool() {
+        if is_stopped {
             self.crash();
             self.start(false)?;
         }
@@ -139,6 +146,11 @@ impl World {
         self.finish_jobs()?;
         let text = format_args!("no commit is acknowledged with {left:?}, although {failures} devices may fail");
         require(self.try_commit()?, "commits_go_on", text)?;
-        self.check_some_start()
+        self.check_some_start()?;
+
+        self.report_changes()?;
+        self.finish_jobs()?;
+        let text = format_args!("a start with {left:?} does not open, although the server has gone on with them");
+        require(self.would_open(&left)?, "restart_goes_on", text)
     }
 }

@@ -20,6 +20,8 @@ enum Fault {
     CrashAndSwapDevices,
     IoError,
     Freeze,
+    /// Half of the devices hang. If some hang already, they wake, and all others hang.
+    HangInTurn,
     Unplug,
     Die,
     Return,
@@ -31,13 +33,15 @@ enum Fault {
 }
 
 /// One that is listed twice is twice as likely.
-const FAULTS: [Fault; 16] = [
+const FAULTS: [Fault; 18] = [
     Fault::Crash,
     Fault::CrashAndSwapDevices,
     Fault::CrashAndSwapDevices,
     Fault::IoError,
     Fault::IoError,
     Fault::Freeze,
+    Fault::HangInTurn,
+    Fault::HangInTurn,
     Fault::Unplug,
     Fault::Die,
     Fault::Return,
@@ -64,6 +68,7 @@ impl World {
             match self.random.u8(..12) {
                 0 | 1 => self.check_some_start()?,
                 2 => self.check_promise()?,
+                3 => self.check_halves()?,
                 _ => {}
             }
         }
@@ -131,6 +136,7 @@ impl World {
                 }
             }
             Fault::Freeze => self.set_condition(device, Condition::Frozen),
+            Fault::HangInTurn => self.hang_in_turn()?,
             Fault::Unplug => self.set_condition(device, Condition::Absent),
             Fault::Die if self.may_die() => self.set_condition(device, Condition::Dead),
             Fault::Return => self.set_condition(device, Condition::Working),
@@ -149,6 +155,22 @@ impl World {
             Fault::Die | Fault::Drain | Fault::Add | Fault::Replace => {}
         }
         Ok(())
+    }
+
+    fn hang_in_turn(&mut self) -> Checked {
+        let devices = &self.machine.devices;
+        let mut hanging: Vec<_> = (0..devices.len()).filter(|device| devices[*device] != Condition::Frozen).collect();
+        if hanging.len() == devices.len() {
+            self.random.shuffle(&mut hanging);
+            hanging.truncate(devices.len() / 2);
+        } else if let Some(process) = &self.process {
+            let is_changing = process.ballot.epoch.former_voters.is_some() && !self.excluded.is_empty();
+            self.coverage.count_if(is_changing, Situation::HalvesHungInTurn);
+        }
+        for device in 0..self.machine.devices.len() {
+            self.set_condition(device, if hanging.contains(&device) { Condition::Frozen } else { Condition::Working });
+        }
+        self.report_changes()
     }
 
     /// Deaths are rare after the first, because a run ends early if too many devices have died.

@@ -99,6 +99,8 @@ pub(super) struct World {
     /// All that were ever begun.
     pub(super) copies: BTreeSet<CopyId>,
     pub(super) deleted: BTreeSet<CopyId>,
+    /// The disks of the store that have lost their vote.
+    pub(super) excluded: BTreeSet<DiskId>,
     pub(super) effects: u64,
     pub(super) coverage: Coverage,
     pub(super) trace: Option<String>,
@@ -119,6 +121,7 @@ impl World {
             epochs: BTreeMap::new(),
             copies: [CopyId::default()].into(),
             deleted: BTreeSet::new(),
+            excluded: BTreeSet::new(),
             effects: 0,
             coverage: no_coverage(),
             trace: None,
@@ -127,7 +130,9 @@ impl World {
         for _ in 0..[1, 2, 2, 3, 3, 3, 4, 4, 5, 6, 7, MOST_DISKS][world.random.usize(..12)] {
             world.add_disk();
         }
-        let ballot = Ballot::first(Voters { disks: world.machine.staying_disks(), tie_breaker: DiskId::new(0) });
+        let is_of_earlier_release = world.random.u8(..4) == 0;
+        let tie_breaker = is_of_earlier_release.then_some(DiskId::new(0));
+        let ballot = Ballot::first(Voters { disks: world.machine.staying_disks(), tie_breaker });
         for directory in &mut world.machine.directories {
             directory.ballot = Some(ballot.clone());
         }

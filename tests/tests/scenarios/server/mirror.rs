@@ -91,6 +91,15 @@ fn await_members_without(store: &OneMachine, failed: &[usize]) -> Vec<usize> {
     })
 }
 
+/// Waits until the next start would count this many disks towards its majority.
+fn await_voters(store: &OneMachine, count: usize) {
+    wait::until_true(LIMIT, &format!("{count} disks vote"), || {
+        store.page("/cluster").text().parse::<Value>().is_ok_and(|status| {
+            status["catalog"]["mirror"]["voters"].as_array().is_some_and(|voters| voters.len() == count)
+        })
+    });
+}
+
 #[track_caller]
 fn await_log(store: &OneMachine, text: &str) {
     wait::until_true(LIMIT, &format!("the log says: {text}"), || store.log().contains(text));

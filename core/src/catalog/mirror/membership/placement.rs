@@ -36,7 +36,7 @@ impl Membership {
             let state = self.sites.get(&id).filter(|state| state.site.is_healthy && !self.has_failed)?;
             Some(CopyStatus { directory: directory(id), disk: state.site.disk })
         };
-        // A start does not trust a new member before a majority has an epoch that names it. Until then, it counts as being filled.
+        // A start does not trust a new member before a quorum has an epoch that names it. Until then, it counts as being filled.
         let (confirmed, unconfirmed): (Vec<_>, Vec<_>) =
             self.members.iter().partition(|(copy, _)| self.confirmed.members.contains(copy));
         let sites: BTreeSet<_> = confirmed.into_iter().map(|(_, site)| *site).collect();
@@ -46,43 +46,51 @@ impl Membership {
         let survives = healthy.map(|state| &state.site.device).collect::<BTreeSet<_>>().len().saturating_sub(1);
         let filling = self.filling.map(|(_, site)| site).or(unconfirmed.first().map(|(_, site)| **site));
         let filling = filling.and_then(describe);
-        let voters = &self.ballot.epoch.voters;
+        let while_running = self.devices_that_may_fail(now, |voters, left| self.is_quorum(voters, left));
+        let while_stopped = self.devices_that_may_fail(now, Voters::is_start_quorum);
         MirrorStatus {
             wanted_copies: self.wanted_copies,
             copies,
             filling: filling.map(|copy| FillStatus { copy, copied_bytes: 0, total_bytes: 0 }),
             survives,
-            survives_with_writes: survives.min(self.devices_that_the_quorum_survives(now)),
-            tie_breaker: voters.disks.len().is_multiple_of(2).then_some(voters.tie_breaker),
+            survives_with_writes: survives.min(while_running),
+            survives_while_stopped: survives.min(while_stopped),
+            voters: self.possible_voters().flat_map(|voters| &voters.disks).copied().collect(),
             ..MirrorStatus::default()
         }
     }
 
-    fn devices_that_the_quorum_survives(&self, now: Instant) -> usize {
+    /// How many devices may fail, whichever they are, so that the disks that are left are enough for all possible voters.
+    fn devices_that_may_fail(&self, now: Instant, is_enough: impl Fn(&Voters, &BTreeSet<DiskId>) -> bool) -> usize {
         // Until this term has an epoch, the next start may adopt one that this start has not seen.
         if self.confirmed.number.term < self.ballot.reserved_term {
             return 0;
         }
-        self.possible_voters().map(|voters| self.devices_that_voters_survive(now, voters)).min().unwrap_or_default()
+        let survived_by = |voters: &Voters| {
+            // In the worst case, the devices with the most votes fail first.
+            let mut devices = self.votes_by_device(now, voters);
+            let mut survived = 0;
+            while devices.pop().is_some() && is_enough(voters, &devices.iter().flatten().copied().collect()) {
+                survived += 1;
+            }
+            survived
+        };
+        self.possible_voters().map(survived_by).min().unwrap_or_default()
     }
 
-    fn devices_that_voters_survive(&self, now: Instant, voters: &Voters) -> usize {
+    /// The working voters of each device. The device that counts the most is the last.
+    fn votes_by_device(&self, now: Instant, voters: &Voters) -> Vec<BTreeSet<DiskId>> {
         let mut by_device = BTreeMap::<&HardwareName, BTreeSet<DiskId>>::new();
         for state in self.sites.values().filter(|state| self.may_be_responsive(now, state)) {
             let vote = state.site.disk.filter(|disk| voters.disks.contains(disk));
             by_device.entry(&state.site.device).or_default().extend(vote);
         }
-        // In the worst case, the devices with the most votes fail first. The tie-breaker counts a little more than the others.
         let mut devices: Vec<_> = by_device.into_values().collect();
-        devices.sort_by_key(|disks| (disks.len(), disks.contains(&voters.tie_breaker)));
-        let mut survived = 0;
-        while devices.pop().is_some() && voters.is_quorum(&devices.iter().flatten().copied().collect()) {
-            survived += 1;
-        }
-        survived
+        devices.sort_by_key(|disks| (disks.len(), voters.tie_breaker.is_some_and(|disk| disks.contains(&disk))));
+        devices
     }
 
-    /// Call this only while a majority has the latest epoch, because a copy that an older epoch names must not be deleted.
+    /// Call this only while a quorum has the latest epoch, because a copy that an older epoch names must not be deleted.
     pub(super) fn place_copies(&mut self, now: Instant, effects: &mut Vec<MirrorEffect>) {
         if let Some(copy) = self.member_to_retire() {
             return self.drop_member(now, copy, effects);
@@ -101,7 +109,7 @@ impl Membership {
         }
     }
 
-    fn member_sites(&self) -> impl Iterator<Item = &SiteState> {
+    pub(super) fn member_sites(&self) -> impl Iterator<Item = &SiteState> {
         self.members.values().filter_map(|site| self.sites.get(site))
     }
 

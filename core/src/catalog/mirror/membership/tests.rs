@@ -19,10 +19,10 @@ fn site(number: usize, role: SiteRole) -> Site {
 }
 
 impl Bench {
-    /// The first copy and the tie-breaker are on disk 0.
+    /// The first copy is on disk 0.
     fn new(disks: usize, copies: usize) -> Self {
         let all: BTreeSet<_> = (0..disks as u64).map(DiskId::new).collect();
-        let ballot = Ballot::first(Voters { disks: all.clone(), tie_breaker: DiskId::new(0) });
+        let ballot = Ballot::first(Voters::new(all.clone()));
         let first = CopyId::default();
         let opening = Opening { ballot, newest: first, members: [first].into() };
         let membership = Membership::new(Instant::START, opening, [(first, SiteId(0))].into(), copies);
@@ -63,6 +63,17 @@ impl Bench {
         }
     }
 
+    fn pass(&mut self, time: Duration) {
+        self.now = self.now + time;
+        self.feed(MirrorInput::Tick);
+    }
+
+    /// The numbers of the disks that the next start may count.
+    fn voters(&self) -> Vec<u64> {
+        let voters = self.membership.status(self.now, |_| String::new()).voters;
+        (0..8).filter(|number| voters.contains(&DiskId::new(*number))).collect()
+    }
+
     fn member_sites(&self) -> Vec<usize> {
         self.membership.members().values().map(|site| site.0).collect::<BTreeSet<_>>().into_iter().collect()
     }
@@ -80,22 +91,52 @@ fn two_of_six_disks_die_and_their_copies_are_made_again() {
     bench.kill(&[0, 1]);
     assert_eq!(bench.member_sites(), [2, 3, 4]);
     assert_eq!((bench.membership.blocked_since(), bench.deleted.len()), (None, 2));
-    assert_eq!(bench.membership.ballot.epoch.voters.tie_breaker, DiskId::new(2));
 }
 
 #[test]
-fn of_two_disks_only_the_tie_breaker_goes_on_alone() {
-    for (dead, is_blocked) in [(0, true), (1, false)] {
+fn either_of_two_disks_goes_on_alone_and_the_other_votes_again_when_it_returns() {
+    for (dead, left) in [(0, 1), (1, 0)] {
         let mut bench = Bench::new(2, 2);
-        assert_eq!(bench.tolerance(), (1, 0));
+        assert_eq!(bench.tolerance(), (1, 1));
         bench.kill(&[dead]);
-        assert_eq!(bench.membership.blocked_since().is_some(), is_blocked);
+        assert_eq!(bench.membership.blocked_since(), None);
+        assert_eq!(bench.voters(), [left]);
 
         bench.dead.clear();
-        bench.now = bench.now + RETRY_AFTER;
-        bench.feed(MirrorInput::Tick);
-        assert_eq!((bench.membership.blocked_since(), bench.member_sites()), (None, [0, 1].into()));
+        bench.pass(RETRY_AFTER);
+        assert_eq!(bench.member_sites(), [0, 1]);
+        assert_eq!(bench.voters(), [0, 1]);
     }
+}
+
+#[test]
+fn two_of_four_disks_go_on_but_one_does_not() {
+    let mut bench = Bench::new(4, 3);
+    assert_eq!(bench.tolerance(), (2, 2));
+    bench.kill(&[0]);
+    assert_eq!(bench.voters(), [0, 1, 2, 3]);
+    bench.kill(&[1]);
+    assert_eq!(bench.membership.blocked_since(), None);
+    assert_eq!(bench.voters(), [2, 3]);
+    bench.kill(&[2]);
+    assert!(bench.membership.blocked_since().is_some());
+    assert_eq!(bench.voters(), [2, 3]);
+}
+
+#[test]
+fn a_change_of_the_voters_is_not_withdrawn_if_the_disks_hang_in_turn() {
+    let mut bench = Bench::new(2, 2);
+    let unhealthy = |number| Site { is_healthy: false, ..site(number, SiteRole::Allowed) };
+    // Disk 0 may have stored that it is the only voter, although it has not said so.
+    bench.dead.extend([0, 1]);
+    bench.feed(MirrorInput::SiteChanged(SiteId(1), unhealthy(1)));
+    bench.dead.remove(&1);
+    bench.feed(MirrorInput::SiteChanged(SiteId(0), unhealthy(0)));
+    bench.feed(MirrorInput::SiteChanged(SiteId(1), site(1, SiteRole::Allowed)));
+    bench.pass(RETRY_AFTER);
+    assert_eq!(bench.membership.ballot.epoch.voters, Voters::new([DiskId::new(0)].into()));
+    bench.kill(&[0]);
+    assert!(bench.membership.blocked_since().is_some());
 }
 
 #[test]

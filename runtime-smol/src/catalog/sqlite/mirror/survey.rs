@@ -55,10 +55,10 @@ impl Purpose {
 /// # Errors
 /// If the first site is no data disk, or if one of the sites cannot be written.
 pub fn create(series: Series, sites: &[MirrorSite]) -> io::Result<PathBuf> {
-    let first = sites.first().and_then(|first| Some((first, first.site.disk?)));
-    let (first, tie_breaker) = first.ok_or_else(|| io::Error::other("the first copy must be on a data disk"))?;
+    let first = sites.first().filter(|first| first.site.disk.is_some());
+    let first = first.ok_or_else(|| io::Error::other("the first copy must be on a data disk"))?;
     let disks = sites.iter().filter_map(|config| config.site.disk).collect();
-    let record = StoredBallot { series, ballot: Ballot::first(Voters { disks, tie_breaker }) };
+    let record = StoredBallot { series, ballot: Ballot::first(Voters::new(disks)) };
     for config in sites {
         let stored = open_ballot(&*config.directory).and_then(|mut file| file.store(&record));
         stored.map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", config.label)))?;

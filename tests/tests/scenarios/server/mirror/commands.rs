@@ -103,7 +103,7 @@ fn restore_backup(choose_disk: fn(&OneMachine) -> usize) {
     assert!(store.folders.iter().any(|disk| set_aside(disk) > 0), "the mirror was not set aside");
     ledger.assert_contents(&store);
     await_members(&store, 3);
-    await_format(&store, 2);
+    await_format(&store, 4);
 }
 
 #[test]

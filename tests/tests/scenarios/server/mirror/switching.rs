@@ -45,7 +45,7 @@ fn a_single_catalog_stays_until_it_is_mirrored_and_can_return() {
 
     restart_with(&mut store, &mut ledger, &["--catalog-copies", "auto"]);
     await_members(&store, 2);
-    await_format(&store, 2);
+    await_format(&store, 4);
 
     restart_with(&mut store, &mut ledger, &SINGLE_CATALOG);
     await_single_catalog(&store);
@@ -62,6 +62,6 @@ fn one_device_gets_a_mirror_only_with_a_number_which_is_remembered() {
     for options in [THREE_COPIES.as_slice(), &[]] {
         restart_with(&mut store, &mut ledger, options);
         await_members(&store, 3);
-        await_format(&store, 2);
+        await_format(&store, 4);
     }
 }

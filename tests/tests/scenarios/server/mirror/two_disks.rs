@@ -1,4 +1,4 @@
-//! Of two disks, only the tie-breaker may start alone. In a new store, that is the first directory.
+//! Of two disks, one may start alone only if the server has gone on with it after the other had failed.
 
 use std::fs;
 use std::process::Command;
@@ -9,7 +9,7 @@ use lode_tests::peers::curl::Curl;
 use lode_tests::server::{LIMIT, OneMachine};
 use serde_json::Value;
 
-use super::{RECONCILED, assert_no_recovery, await_members};
+use super::{RECONCILED, assert_no_recovery, await_members, await_voters};
 use crate::server::disks::id_of;
 use crate::server::{assert_holds, assert_says, await_copies, fill, filled_with, printed};
 
@@ -26,11 +26,14 @@ fn stopped() -> OneMachine {
 
 #[test]
 #[ignore = "needs curl"]
-fn the_tie_breaker_goes_on_alone_and_the_disk_that_was_away_waits_for_it() {
+fn the_disk_that_went_on_starts_alone_and_the_one_that_was_away_waits_for_it() {
     let mut store = stopped();
-    let tie_breaker = id_of(&store, 0);
+    let survivor = id_of(&store, 0);
     let unplugged = store.scratch.join("unplugged");
+    store.start();
     fs::rename(&store.folders[1], &unplugged).unwrap();
+    await_voters(&store, 1);
+    store.stop();
     store.start();
     assert_no_recovery(&store);
     fill(&store, 10..11);
@@ -41,13 +44,13 @@ fn the_tie_breaker_goes_on_alone_and_the_disk_that_was_away_waits_for_it() {
 
     store.start_waiting();
     for target in ["/photos/0", "/photos/10", "/minio/health/ready"] {
-        assert_says(&store.send("GET", target, "").expect(503).text(), &[&tie_breaker]);
+        assert_says(&store.send("GET", target, "").expect(503).text(), &[&survivor]);
     }
     let _ = store.send("GET", "/minio/health/live", "").expect(200);
     let folder = store.folders[0].display().to_string();
-    assert_says(&printed(&store.lode(&["status"])), &["CRITICAL", &tie_breaker, &folder, READ_ONLY]);
+    assert_says(&printed(&store.lode(&["status"])), &["CRITICAL", &survivor, &folder, READ_ONLY]);
     let proxied = Curl::run(&["-H", "X-Forwarded-For: 192.0.2.1", &format!("http://{}/cluster", store.console)]).text();
-    assert!(proxied.contains(&tie_breaker) && !proxied.contains(&folder), "{proxied}");
+    assert!(proxied.contains(&survivor) && !proxied.contains(&folder), "{proxied}");
 
     fs::rename(&unplugged, &store.folders[0]).unwrap();
     wait::until_true(LIMIT, "the server goes on", || store.printed().contains("API:"));
@@ -86,9 +89,10 @@ fn a_copy_that_its_own_disk_knows_to_be_stale_waits_too_and_can_be_read() {
 
 #[test]
 #[ignore = "needs curl"]
-fn without_the_tie_breaker_the_store_only_reads_on_request_until_it_is_recovered() {
+fn after_a_loss_while_stopped_the_store_only_reads_on_request_until_it_is_recovered() {
     let mut store = stopped();
-    folder::remove(&store.folders[0]);
+    let unplugged = store.scratch.join("unplugged");
+    fs::rename(&store.folders[0], &unplugged).unwrap();
     store.options.push(READ_ONLY.into());
     store.start();
     assert_no_recovery(&store);
@@ -112,4 +116,17 @@ fn without_the_tie_breaker_the_store_only_reads_on_request_until_it_is_recovered
     fill(&store, 10..11);
     assert_holds(&store, 0..11);
     let _ = store.send("GET", "/photos/refused", "").expect(404);
+    let _ = store.send("DELETE", "/photos/0", "").expect(204);
+    store.stop();
+    store.options.pop();
+
+    // The disk that was given up does not serve its old state, and does not undo anything when it returns.
+    fs::rename(&unplugged, &store.folders[0]).unwrap();
+    fs::rename(&store.folders[1], &unplugged).unwrap();
+    store.start_waiting();
+    store.stop();
+    fs::rename(&unplugged, &store.folders[1]).unwrap();
+    store.start();
+    assert_holds(&store, 1..11);
+    let _ = store.send("GET", "/photos/0", "").expect(404);
 }

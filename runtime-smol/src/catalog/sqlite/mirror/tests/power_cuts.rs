@@ -311,7 +311,7 @@ impl<'a> Store<'a> {
         }
         self.members = members;
         // A surplus member is about to be retired.
-        let promise = status.survives_with_writes.min(self.shape.copies - 1);
+        let promise = status.survives_while_stopped.min(self.shape.copies - 1);
         let promise = promise.saturating_sub(usize::from(self.is_disturbed));
         // On an overloaded machine, the mirror may drop a member of its own accord.
         let has_dropped_more = status.dropped_copies > u64::from(self.is_disturbed);
