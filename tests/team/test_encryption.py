@@ -6,6 +6,7 @@ import json
 import os
 import subprocess
 import unittest
+import zlib
 
 from harness import HTTP, IS_ALL, LODE, Store, code_of, signed, until
 from postgres import Cluster, database
@@ -174,6 +175,19 @@ class HttpApi(EncryptionCase):
 
 
 class WholeStore(EncryptionCase):
+    def test_a_completion_can_bring_a_checksum_that_the_parts_lack(self):
+        def crc32(body):
+            return {"ChecksumCRC32": base64.b64encode(zlib.crc32(body).to_bytes(4)).decode(), "ChecksumType": "FULL_OBJECT"}
+
+        store, body = self.start(key=new_key()), secret(100_000)
+        place = {"Bucket": "photos", "Key": "a"}
+        place["UploadId"] = store.s3.create_multipart_upload(**place)["UploadId"]
+        part = signed("PUT", f"{store.url}/photos/a?partNumber=1&uploadId={place['UploadId']}", body=body)
+        place["MultipartUpload"] = {"Parts": [{"PartNumber": 1, "ETag": part.headers["ETag"]}]}
+        self.assertEqual(code_of(lambda: store.s3.complete_multipart_upload(**place, **crc32(b"other"))), "BadDigest")
+        store.s3.complete_multipart_upload(**place, **crc32(body))
+        self.assert_encrypted(store, "a", body)
+
     def test_a_new_store_encrypts_everything_and_never_stops_by_accident(self):
         store = self.start(key=(key := new_key()))
         # The first object must not make the store count as an existing one.

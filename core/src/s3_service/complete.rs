@@ -108,6 +108,9 @@ pub(super) struct WantedPart {
     pub(super) late_key: Option<ObjectKey>,
 }
 
+/// The key of an encrypted upload, or why this request cannot have it.
+type UploadKey = Result<ObjectKey, S3Error>;
+
 /// The version that an upload has become.
 pub(super) struct Finished {
     made: CompletedUpload,
@@ -247,15 +250,18 @@ impl Service {
             return Err(S3Error::new(ErrorCode::InvalidRequest).with_message(message));
         }
         check_conditions(&completion.conditions, found.current.as_ref())?;
+        // A missing key is an error only if a part must be read.
+        let keys = self.config.operator_keys.as_deref();
+        let key = encryption.as_ref().map(|encryption| encryption.open_upload(completion.key.as_ref(), keys));
         for (part, listed) in parts.iter().zip(&list.checksums) {
             for &given in listed {
-                if self.checksum_of_wanted(part, given.algorithm(), layout).await? != given {
+                if self.checksum_of_wanted(part, given.algorithm(), key.as_ref()).await? != given {
                     return Err(invalid_part(part.stored.number, Some(part.stored.etag)));
                 }
             }
         }
         if let Some(given) = completion.checksum {
-            self.check_checksum(given, &parts, layout).await?;
+            self.check_checksum(given, &parts, key.as_ref()).await?;
         }
         let checksum = chosen.and_then(|chosen| checksum_of(chosen, &parts));
         let etag = S3ETag::of_parts(parts.iter().filter_map(|part| md5_of(&part.stored.etag)));
@@ -308,11 +314,16 @@ impl Service {
     }
 
     /// Compares the checksum that the client gives for the object.
-    async fn check_checksum(&self, given: ObjectChecksum, parts: &[WantedPart], layout: Layout) -> Result<(), S3Error> {
+    async fn check_checksum(
+        &self,
+        given: ObjectChecksum,
+        parts: &[WantedPart],
+        key: Option<&UploadKey>,
+    ) -> Result<(), S3Error> {
         let algorithm = given.checksum.algorithm();
         let mut sums = Vec::with_capacity(parts.len());
         for part in parts {
-            sums.push((self.checksum_of_wanted(part, algorithm, layout).await?, part.stored.length_bytes));
+            sums.push((self.checksum_of_wanted(part, algorithm, key).await?, part.stored.length_bytes));
         }
         if fits_parts(given, &sums) { Ok(()) } else { Err(ErrorCode::BadDigest.into()) }
     }
@@ -322,17 +333,18 @@ impl Service {
         &self,
         part: &WantedPart,
         algorithm: ChecksumAlgorithm,
-        layout: Layout,
+        key: Option<&UploadKey>,
     ) -> Result<S3Checksum, S3Error> {
         if let Some(sum) = part.checksum_with(algorithm) {
             return Ok(sum);
         }
-        if layout == Layout::Encrypted {
-            let name = algorithm.name();
-            let message = format!("The encrypted parts have no {name}: name the algorithm when the upload begins.");
-            return Err(S3Error::new(ErrorCode::InvalidRequest).with_message(message));
-        }
-        self.host.checksum(part.sources(), algorithm).await.map_err(|_| ErrorCode::ServiceUnavailable.into())
+        let StoredPart { path, length_bytes, .. } = &part.stored;
+        let sources: Vec<Source> = match key {
+            None => part.sources(),
+            Some(Ok(key)) => Source::encrypted_part(path, key, *length_bytes).into_iter().collect(),
+            Some(Err(error)) => return Err(error.clone()),
+        };
+        self.host.checksum(sources, algorithm).await.map_err(|_| ErrorCode::ServiceUnavailable.into())
     }
 
     /// Creates the manifest of the object. If it cannot refer to the source of a copied part, the part is stored first.
