@@ -6,13 +6,16 @@
 /// Amazon sends its own headers in lower case, and so does Lode.
 const LOWER_CASE_PREFIXES: [&str; 2] = ["x-", "lode-"];
 
+/// The only one of those that has capital letters.
+const CUSTOMER_KEY_MD5: &str = "x-amz-server-side-encryption-customer-key-MD5";
+
 /// The words of standard names that have more than one capital letter.
 const IRREGULAR_WORDS: [&str; 3] = ["ETag", "MD5", "WWW"];
 
 /// Appends a header name, given in lower case, as Amazon S3 spells it.
 pub(super) fn push_name(head: &mut String, name: &str) {
     if LOWER_CASE_PREFIXES.iter().any(|prefix| name.starts_with(prefix)) {
-        head.push_str(name);
+        head.push_str(if name.eq_ignore_ascii_case(CUSTOMER_KEY_MD5) { CUSTOMER_KEY_MD5 } else { name });
         return;
     }
     for (index, word) in name.split('-').enumerate() {
@@ -55,6 +58,8 @@ mod tests {
             "Access-Control-Allow-Origin",
             "x-amz-version-id",
             "x-amz-meta-etag",
+            "x-amz-checksum-md5",
+            "x-amz-server-side-encryption-customer-key-MD5",
             "lode-status",
         ] {
             assert_eq!(spelled(&name.to_ascii_lowercase()), name);
