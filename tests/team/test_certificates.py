@@ -1,12 +1,13 @@
 """A server finds certbot's certificate, and says in time that it expires."""
 
 import datetime
+import os
 import re
 import subprocess
 import unittest
 
 import urllib3
-from harness import Store, scratch, signed, until
+from harness import LODE, Store, scratch, signed, until
 
 CA_CONFIG = """
 [ca]
@@ -59,3 +60,13 @@ class Certificates(unittest.TestCase):
         self.assertIn("fullchain.pem expires in 1", signed("GET", f"{store.console}/cluster").data.decode())
         expires = issue(folder, 60 * 24)
         until("the renewal shows", lambda: reported() == ([], expires))
+
+    def test_a_directory_that_only_root_can_read_is_named(self):
+        folder, live = scratch(), scratch()
+        live.chmod(0)
+        self.addCleanup(live.chmod, 0o700)
+        as_user = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.geteuid() == 0 else []
+        words = [*as_user, LODE, "server", folder / "disk", "--certs-dir", live / "s3.example.org"]
+        ran = subprocess.run(words, env={"PATH": os.environ["PATH"]}, capture_output=True, text=True, timeout=60, check=False)
+        self.assertEqual(ran.returncode, 2, ran)
+        self.assertIn(f"no permission to read {live}/s3.example.org. Give it access", ran.stderr)

@@ -77,6 +77,7 @@ fn has_only_cas(dir: &Path) -> bool {
 
 /// Reads the default certificate from this directory, and further ones from its subdirectories.
 fn read_directory(dir: &Path, minio: &mut Variables) -> Result<Certificates, Failure> {
+    require_access(dir)?;
     let names = names_in(dir).ok_or_else(|| no_certificate(dir))?;
     let mut others = Vec::new();
     for (subdir, names) in subdirectories(dir) {
@@ -95,6 +96,18 @@ fn read_directory(dir: &Path, minio: &mut Variables) -> Result<Certificates, Fai
         }
     })?;
     Ok(Certificates { files, key })
+}
+
+/// Without access, the names of the files are unknown, and an error about one of them would mislead.
+fn require_access(dir: &Path) -> Result<(), Failure> {
+    match fs::symlink_metadata(dir.join(OF_MINIO.certificate)) {
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => Err(Failure::Usage(format!(
+            "TLS cannot be used: this user has no permission to read {}. Give it access, or copy the files to a directory \
+             that it can read. With certbot, do that in a --deploy-hook, so that each renewal is copied too",
+            dir.display()
+        ))),
+        Ok(_) | Err(_) => Ok(()),
+    }
 }
 
 /// The subdirectories that have a certificate or a key, in the order of their names.
