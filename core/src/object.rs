@@ -26,6 +26,7 @@ pub use description::{Described, Description, DescriptionError};
 pub use key::{Key, KeyError, MAX_KEY_BYTES, ObjectPath};
 pub(crate) use key::{LOG_KEY, after_all_with, is_log};
 pub use metadata::{ContentType, MAX_METADATA_BYTES, Metadata, MetadataError};
+pub(crate) use properties::is_token_byte;
 #[cfg(test)]
 pub(crate) use properties::tests as properties_tests;
 pub use properties::{

@@ -142,6 +142,7 @@ pub(crate) mod time;
 pub mod timestamp;
 pub mod upload;
 pub mod upload_listing;
+pub(crate) mod verbatim;
 pub mod view;
 #[doc(hidden)]
 pub mod website;

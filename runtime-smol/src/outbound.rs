@@ -103,9 +103,10 @@ impl S3Transport {
         let (Some(server), Ok(method)) = (Endpoint::address(&host, self.is_https), method.parse()) else {
             return Err(Error::refused(400, "InvalidURI", "this is not a valid host name").at(&host));
         };
+        let sent: Vec<_> = headers.bytes().collect();
         let mut request = client::Request::new(method, &target).host(&host).with_any_text();
         request = request.header("user-agent", concat!("lode/", env!("CARGO_PKG_VERSION")));
-        request = headers.0.iter().fold(request, |request, (name, value)| request.header(name, value));
+        request = sent.iter().fold(request, |request, (name, value)| request.bytes_header(name, value));
         if method == Method::Post && target.contains("?uploadId=") {
             request = request.head_limit(MAX_COMPLETION);
         }
@@ -127,10 +128,8 @@ impl S3Transport {
             self.pour(content, length_bytes, upload.map_err(|error| failed(&host, &error))?, &host).await?
         };
         let status = response.status();
-        let mut headers = Headers(response.headers().texts().collect());
-        if response.headers().has_latin1() {
-            headers.push(Headers::HAD_LATIN1, "1");
-        }
+        let mut headers = Headers::default();
+        response.headers().raw().for_each(|(name, value)| headers.push_bytes(name, value));
         let meter = (method == Method::Get && headers.get("etag").is_some()).then(|| self.meter.clone());
         Ok(Response { status, headers, content: Box::new(Download { response, host, meter }) })
     }

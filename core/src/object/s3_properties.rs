@@ -10,6 +10,8 @@ pub const ACL: &str = "s3-acl";
 pub(crate) const ACL_IS_LOGGED: &str = "s3-acl-logged";
 /// The property with the storage class, unless that is the default.
 pub const STORAGE_CLASS: &str = "s3-storage-class";
+/// With the name of a header behind it, the property for a header that S3 returns byte for byte.
+pub(crate) const VERBATIM: &str = "s3-verbatim-";
 pub(crate) const UPLOAD: &str = "s3-upload";
 /// API servers of earlier releases remove the parts of an upload when they find its id in [`UPLOAD`]. So an object that
 /// needs the parts must not have that property.
@@ -34,6 +36,11 @@ pub(crate) const STORAGE_CLASSES: [&str; 9] = [
 #[must_use]
 pub fn upload(properties: &Properties) -> Option<&str> {
     properties.get(COMPLETED).or_else(|| properties.get(UPLOAD))
+}
+
+/// The names of the [`VERBATIM`] headers, and their values as they are stored.
+pub(crate) fn verbatim(properties: &Properties) -> impl Iterator<Item = (&str, &str)> {
+    properties.iter().filter_map(|(name, value)| Some((name.strip_prefix(VERBATIM)?, value)))
 }
 
 /// The storage class that the client chose for an object.

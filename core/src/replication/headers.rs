@@ -4,6 +4,7 @@ use alloc::string::String;
 
 use crate::object::MAX_METADATA_BYTES;
 use crate::s3::client::{Error, Headers};
+use crate::s3::verbatim::MINIO_META;
 
 pub(super) const ENCRYPTION: &str = "x-amz-server-side-encryption";
 
@@ -23,6 +24,15 @@ pub(super) const VERIFIED_BY_SOURCE: &str = ":verified";
 
 /// A volume sends this if the ETag may not be computed from the content.
 pub(super) const OPAQUE_ETAG: &str = ":opaque-etag";
+
+/// A volume sends this if the file with the object's metadata is damaged.
+pub(super) const LOST_METADATA: &str = ":lost-metadata";
+
+/// A volume sends this if its disks cannot decide which metadata, tags or lock the version has.
+pub(super) const DISPUTED_METADATA: &str = ":disputed-metadata";
+
+/// Says how many metadata entries a response leaves out, because no header can carry them.
+pub(super) const MISSING_METADATA: &str = "x-amz-missing-meta";
 
 /// Whether the copy of an object with these headers must be encrypted.
 pub(super) fn needs_encryption(head: &Headers) -> bool {
@@ -58,5 +68,7 @@ pub(super) fn trim_metadata(headers: &mut Headers) {
 
 /// A header that is not metadata counts as 0.
 fn entry_bytes((name, value): &(String, String)) -> usize {
-    name.strip_prefix(METADATA_PREFIX).map_or(0, |name| name.len() + value.len())
+    name.strip_prefix(METADATA_PREFIX)
+        .or_else(|| name.strip_prefix(MINIO_META))
+        .map_or(0, |name| name.len() + value.len())
 }

@@ -6,7 +6,7 @@
 //! | Step | Files |
 //! |---|---|
 //! | Which disks there are | `layout.rs` |
-//! | What one disk says about a key | `walk.rs`, `place.rs`, `xl_meta.rs`, `version.rs` |
+//! | What one disk says about a key | `walk.rs`, `place.rs`, `xl_meta.rs`, `version.rs`, `data_directory.rs` |
 //! | What the disks agree on | `listing.rs`, `vote.rs` |
 //! | What a client would get | `description.rs`, `content.rs`, `shards.rs`, `parity.rs`, `decrypt.rs`, `decompress.rs` |
 //! | Settings and users | `bucket_settings.rs`, `users.rs` |
@@ -20,6 +20,7 @@ mod bucket_settings;
 mod cache;
 mod chunks;
 mod content;
+mod data_directory;
 mod decompress;
 mod decrypt;
 mod description;
@@ -64,15 +65,13 @@ pub use self::memory::MemoryFiles;
 use self::reader::Reader;
 pub use self::survey::{KeySize, Survey, VersionSize};
 pub use self::users::unpack_users;
-use self::version::{NULL_ID, State, Version};
+use self::version::{NULL_ID, UNKNOWN_ID, Version};
 use self::vote::Chosen;
 use super::settings::{self, Note, Notes};
 use crate::s3::client::{Addressing, Endpoint};
 
 /// This many files outside the buckets are named.
 const MAX_NAMED_STRAYS: usize = 20;
-
-const LOST_VERSIONING: &str = "it has versions, but the bucket's versioning setting is missing";
 
 /// An opened volume. Its locks guard only caches, and are never held while a file is read.
 pub struct Volume {
@@ -86,6 +85,8 @@ pub struct Volume {
     stray_notes: Vec<Note>,
     skipped: SpinMutex<Arc<BTreeSet<VersionName>>>,
     settings: SpinMutex<BTreeMap<String, Result<Arc<BucketSettings>, String>>>,
+    /// For the buckets that have no versioning setting.
+    inferred_settings: SpinMutex<BTreeMap<String, Arc<BucketSettings>>>,
     histories: SpinMutex<Histories>,
     paused_listings: SpinMutex<PausedListings>,
 }
@@ -154,6 +155,7 @@ impl Volume {
             stray_notes: note_strays(&top.strays),
             skipped: SpinMutex::default(),
             settings: SpinMutex::default(),
+            inferred_settings: SpinMutex::default(),
             histories: SpinMutex::default(),
             paused_listings: SpinMutex::default(),
         })
@@ -232,6 +234,20 @@ impl Volume {
         settings
     }
 
+    /// The settings as an import sees them: those that MinIO has stored, and those that the bucket's versions need.
+    fn served_settings(&self, bucket: &str) -> Result<Arc<BucketSettings>, String> {
+        let stored = self.settings(bucket)?;
+        if stored.has_versions() || self.reader.layout.format != Format::Erasure {
+            return Ok(stored);
+        }
+        if let Some(known) = self.inferred_settings.lock().get(bucket) {
+            return Ok(Arc::clone(known));
+        }
+        let inferred = Arc::new(BucketSettings::clone(&stored).with_lost_versioning(&self.reader, bucket));
+        self.inferred_settings.lock().insert(bucket.into(), Arc::clone(&inferred));
+        Ok(inferred)
+    }
+
     fn visible_history(&self, bucket: &str, key: &str) -> Result<History, String> {
         let remembered = self.histories.lock().get(bucket, key);
         let history = remembered.unwrap_or_else(|| {
@@ -244,14 +260,12 @@ impl Volume {
 
     /// Returns the versions that the import gets to see.
     fn keep_visible(&self, bucket: &str, key: &str, mut history: History) -> Result<History, String> {
-        // Without versioning, an import copies one version per key, and would silently leave out the others.
-        if history.iter().any(|chosen| chosen.version.id != NULL_ID) && !self.settings(bucket)?.has_versions() {
-            let cause = history.iter().find_map(|chosen| match &chosen.version.state {
-                State::Unreadable(cause) => Some(cause.as_str()),
-                State::Object(_) | State::Marker | State::Removed => None,
-            });
-            let version = Version::unreadable(NULL_ID, cause.unwrap_or(LOST_VERSIONING));
-            history = Arc::new([Arc::new(Chosen { version, holders: Vec::new() })]);
+        // Without versioning, an import knows only the version `null`, and would silently leave out an unknown one.
+        if let Some(unknown) = history.iter().find(|chosen| chosen.version.id == UNKNOWN_ID)
+            && !self.served_settings(bucket)?.has_versions()
+        {
+            let version = Version { id: NULL_ID.into(), ..unknown.version.clone() };
+            history = Arc::new([Arc::new(Chosen::without_holders(version))]);
         }
         let skipped = Arc::clone(&self.skipped.lock());
         let name = |id: &str| VersionName { bucket: bucket.into(), key: key.into(), id: id.into() };

@@ -125,6 +125,7 @@ impl Form {
         let mut headers = Vec::new();
         for (name, value) in &self.fields {
             let is_header = HEADERS.contains(&name.as_str())
+                || name.starts_with(super::verbatim::MINIO_META)
                 || (name.starts_with("x-amz-") && !OF_SIGNATURE.contains(&name.as_str()));
             match name.as_str() {
                 "acl" => headers.push(("x-amz-acl", Cow::Borrowed(value.as_str()))),

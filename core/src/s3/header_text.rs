@@ -6,7 +6,8 @@
 //! | `Content-Type` | are written as `%XX`, because a content type is ASCII |
 //! | `Content-Disposition` and the others | stay, in UTF-8; only control characters are written as `%XX` |
 //!
-//! Browsers and caches act on all but the first, and do not understand an encoded word.
+//! Browsers and caches act on all but the first, and do not understand an encoded word. The headers of imported and replicated
+//! versions are returned unchanged: see `verbatim.rs`.
 
 use alloc::borrow::Cow;
 use alloc::string::{String, ToString as _};
@@ -20,6 +21,9 @@ use crate::base::name::escape::escape_except;
 const WORD_START: &str = "=?UTF-8?B?";
 const WORD_END: &str = "?=";
 
+/// RFC 1428 defines this name for bytes whose character set is unknown.
+const UNKNOWN_WORD_START: &str = "=?UNKNOWN-8BIT?B?";
+
 /// The text of a header. What is not UTF-8 is Latin-1, as Node.js and Python's `http.client` send it.
 #[doc(hidden)]
 #[must_use]
@@ -30,6 +34,14 @@ pub fn of_bytes(bytes: Vec<u8>) -> String {
 /// The value to store for a header `x-amz-meta-*`.
 pub(crate) fn of_metadata(value: String) -> String {
     if value.bytes().all(is_plain) { value } else { [WORD_START, &STANDARD.encode(value), WORD_END].concat() }
+}
+
+/// Like [`of_metadata`], but bytes that are not UTF-8 are kept as they are.
+pub(crate) fn of_foreign_metadata(value: &[u8]) -> String {
+    match str::from_utf8(value) {
+        Ok(text) => of_metadata(text.into()),
+        Err(_) => [UNKNOWN_WORD_START, &STANDARD.encode(value), WORD_END].concat(),
+    }
 }
 
 /// The value to store for a standard header. `name` must be in lower case.

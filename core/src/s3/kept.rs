@@ -8,6 +8,7 @@
 //! | `s3-acl` | the [`Acl`], unless only the owner of the bucket may do anything | before the body |
 //! | `s3-storage-class` | the storage class, unless it is the default | before the body |
 //! | `s3-website-redirect` | where a website leads those who ask for the object | before the body |
+//! | `s3-verbatim-NAME` | a header that is returned byte for byte, in Base64 | before the body |
 //! | `s3-retention`, `s3-legal-hold` | the [lock](crate::catalog::lock) | before the body |
 //! | `s3-upload` | the id of the multipart upload that created the object, if the data was copied | before the body |
 //! | `s3-completed` | the same, if the object refers to the [parts](super::manifest) of the upload | before the body |
@@ -25,7 +26,7 @@ use alloc::string::ToString as _;
 use super::acl::{Acl, User};
 use super::body_check::BodySums;
 use super::checksum::{ChecksumAlgorithm, ObjectChecksum};
-use super::encryption::kept as encryption;
+use super::encryption::{kept as encryption, kms};
 use super::error::{ErrorCode, S3Error};
 use super::origin::IN_UTF8;
 use super::request::RequestHead;
@@ -38,7 +39,7 @@ use crate::catalog::uploads::of_bucket::BucketOfUpload;
 use crate::object::etag::s3::S3ETag;
 pub(crate) use crate::object::s3_properties::ACL_IS_LOGGED;
 pub use crate::object::s3_properties::{ACL, STORAGE_CLASS, TAGGING, storage_class, upload};
-use crate::object::s3_properties::{COMPLETED, UPLOAD};
+use crate::object::s3_properties::{COMPLETED, UPLOAD, VERBATIM};
 use crate::object::{ContentType, Metadata, Properties, PropertiesError};
 
 const ETAG: &str = Properties::S3_TAG;
@@ -208,11 +209,11 @@ impl UploadHeaders {
             let kept = headers.filter_map(|name| Some((name, source.properties().get(name)?.to_string())));
             self.standard.retain(|(name, _)| *name == REDIRECT_HEADER);
             self.standard.extend(kept.chain(content_type.map(|value| ("content-type", value.to_string()))));
-            let mut in_utf8 = Properties::default();
-            for (name, value) in source.properties().iter().filter(|(name, _)| name.starts_with(IN_UTF8)) {
-                let _fits_as_before = in_utf8.set(name, value);
+            let mut of_headers = Properties::default();
+            for (name, value) in source.properties().iter().filter(|(name, _)| holds_header(name)) {
+                let _fits_as_before = of_headers.set(name, value);
             }
-            self.metadata = source.clone().with_properties(in_utf8);
+            self.metadata = source.clone().with_properties(of_headers);
         }
         if !directives.replaces_tags {
             self.tags = tags(source.properties());
@@ -248,13 +249,20 @@ impl UploadHeaders {
             properties.insert(STORAGE_CLASS, class).map_err(too_much)?;
         }
         // Metadata that takes room here counts for the limit of clients. An origin does not.
-        for (name, value) in self.metadata.properties().iter().filter(|(name, _)| name.starts_with(IN_UTF8)) {
+        for (name, value) in self.metadata.properties().iter().filter(|(name, _)| holds_header(name)) {
             properties.insert(name, value).map_err(too_much)?;
         }
         self.lock.add_to(&mut properties).map_err(too_much)?;
-        properties.change(Properties::ORIGIN, self.metadata.properties().get(Properties::ORIGIN)).map_err(too_much)?;
+        for name in [Properties::ORIGIN, kms::PROPERTY] {
+            properties.change(name, self.metadata.properties().get(name)).map_err(too_much)?;
+        }
         Ok((content_type, self.metadata.with_properties(properties)))
     }
+}
+
+/// Whether this property has a header that the ordinary fields cannot hold.
+fn holds_header(property: &str) -> bool {
+    property.starts_with(IN_UTF8) || property.starts_with(VERBATIM)
 }
 
 /// The properties that are known only after the body has been received.

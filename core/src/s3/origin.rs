@@ -6,16 +6,18 @@ use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
 use super::call::{Call, ObjectOperation, VersionId};
-use super::encryption::{CustomerKey, Encryption, Keeper};
+use super::encryption::{CustomerKey, Encryption, Keeper, kms};
 use super::error::S3Error;
 use super::request::RequestHead;
 use super::upload::{META, UploadHeaders};
-use super::{header_text, kept};
+use super::{header_text, kept, verbatim};
 use crate::object::origin::Origin;
-use crate::object::{MAX_METADATA_BYTES, Metadata, Properties, Version};
+use crate::object::{ContentType, MAX_METADATA_BYTES, Metadata, Properties, Version};
 
 /// The [`Origin`] of a new object, upload or delete marker.
 pub const ORIGIN: &str = "x-lode-origin";
+/// The ID of the KMS key that the original has named. The copy names it too, whichever key encrypts it here.
+pub(crate) const KMS_KEY: &str = "x-lode-kms-key";
 /// The condition that the latest version of the key has this own number, or that there is `none`.
 pub const AFTER: &str = "x-lode-after";
 /// The own number of a version that was written with [`ORIGIN`] or [`AFTER`].
@@ -101,28 +103,39 @@ impl UploadHeaders {
     pub(crate) fn read_from(head: &RequestHead<'_>, origin: Option<&Origin>) -> Result<Self, S3Error> {
         let Some(origin) = origin else { return Self::read(head) };
         let mut room_bytes = MAX_METADATA_BYTES;
-        let (in_utf8, headers): (Vec<_>, Vec<_>) = head.headers.iter().copied().partition(|(name, value)| {
+        let (special_metadata, headers): (Vec<_>, Vec<_>) = head.headers.iter().copied().partition(|(name, value)| {
             if name.len() <= META.len() || !name.to_ascii_lowercase().starts_with(META) {
                 return false;
             }
             let bytes = name.len() - META.len() + value.len();
             // The property would not give back an empty value or an encoded word as it was.
             let can_move = !value.is_empty() && !value.starts_with(b"=?");
-            let moves = !value.is_ascii() || (bytes > room_bytes && can_move);
+            let moves = !value.is_ascii() || verbatim::is_needed(name, value) || (bytes > room_bytes && can_move);
             if !moves {
                 room_bytes = room_bytes.saturating_sub(bytes);
             }
             moves
         });
         let mut upload = Self::read(&RequestHead { headers: &headers, ..*head })?;
-        let mut properties = Properties::default();
-        for (name, value) in in_utf8 {
-            let name = name.get(META.len()..).unwrap_or_default();
-            let word = header_text::of_metadata(header_text::of_bytes(value.trim_ascii().to_vec()));
-            let left = if upload.metadata.insert(name, &word).is_ok() { "" } else { &word };
-            properties.insert(&format!("{IN_UTF8}{name}"), left).map_err(kept::too_much)?;
+        let mut properties = upload.metadata.properties().clone();
+        for (name, value) in head.headers.iter().filter(|(name, value)| verbatim::is_needed(name, value)) {
+            verbatim::insert(&mut properties, name, value)?;
         }
+        for (header, value) in special_metadata {
+            let name = header.get(META.len()..).unwrap_or_default();
+            let word = header_text::of_foreign_metadata(value.trim_ascii());
+            let left = if upload.metadata.insert(name, &word).is_ok() { "" } else { &word };
+            if !verbatim::is_needed(header, value) {
+                properties.insert(&format!("{IN_UTF8}{name}"), left).map_err(kept::too_much)?;
+            }
+        }
+        // A content type that is too long for its field is among the verbatim headers.
+        upload.standard.retain(|(name, value)| *name != "content-type" || value.parse::<ContentType>().is_ok());
         properties.set(Properties::ORIGIN, &origin.to_string()).map_err(kept::too_much)?;
+        if let Some(id) = head.header(KMS_KEY)?.filter(|_| origin.was_kms) {
+            let name = id.strip_prefix(kms::ARN_PREFIX).unwrap_or(id);
+            properties.set(kms::PROPERTY, name).map_err(kept::too_much)?;
+        }
         Ok(Self { metadata: upload.metadata.with_properties(properties), ..upload })
     }
 }
@@ -145,7 +158,7 @@ impl Encryption {
         client: Option<&CustomerKey>,
     ) -> impl Iterator<Item = (&'static str, String)> + use<> {
         let was_kms = self.keeper == Keeper::Operator && properties.origin().is_some_and(|origin| origin.was_kms);
-        let headers = self.headers_with(super::encryption::kms::name_in(properties), client);
+        let headers = self.headers_with(kms::name_in(properties), client);
         headers
             .into_iter()
             .map(move |(name, value)| (name, if was_kms && value == "AES256" { "aws:kms".into() } else { value }))

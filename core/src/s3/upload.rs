@@ -9,10 +9,10 @@ use base64::engine::general_purpose::STANDARD;
 
 use super::acl::Acl;
 use super::error::{ErrorCode, S3Error};
-use super::header_text;
 use super::request::RequestHead;
 use super::tags::Tags;
 use super::website::{REDIRECT_HEADER, check_redirect};
+use super::{header_text, verbatim};
 use crate::catalog::Lock;
 use crate::object::s3_properties::STORAGE_CLASSES;
 pub use crate::object::s3_properties::{DEFAULT_STORAGE_CLASS, storage_class_named};
@@ -66,7 +66,7 @@ impl UploadHeaders {
             check_redirect(&location)?;
             standard.push((REDIRECT_HEADER, location.into_owned()));
         }
-        let mut metadata = Metadata::default();
+        let mut metadata = Metadata::default().with_properties(verbatim::read_minio_metadata(head)?);
         for name in head.names_with(META) {
             let value = header_text::of_metadata(value_of(head, &name)?.unwrap_or_default());
             metadata

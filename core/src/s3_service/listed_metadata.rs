@@ -17,7 +17,7 @@ use crate::s3::encryption::Encryption;
 use crate::s3::error::S3Error;
 use crate::s3::origin::user_metadata;
 use crate::s3::upload::DEFAULT_CONTENT_TYPE;
-use crate::s3::{header_text, kept};
+use crate::s3::{header_text, kept, verbatim};
 
 /// An entry of a listing.
 pub(super) struct Entry<'a> {
@@ -128,6 +128,14 @@ fn headers_of(stored: &Stored, written: WallTime, hidden: HiddenDetails) -> Vec<
     all.extend(
         user_metadata(&stored.metadata).map(|(name, value)| (capitalized(&format!("x-amz-meta-{name}")), value.into())),
     );
+    for header in verbatim::headers(properties) {
+        let name = if header.name.starts_with("x-") { capitalized(header.name) } else { header.name.into() };
+        // XML cannot carry bytes that are not UTF-8.
+        let value =
+            String::from_utf8(header.value).unwrap_or_else(|error| header_text::of_foreign_metadata(error.as_bytes()));
+        all.retain(|(other, _)| *other != name);
+        all.push((name, value));
+    }
     let lock = hidden.leave_of(Lock::from_properties(properties));
     all.extend(lock.headers(written).into_iter().map(|(name, value)| (name.into(), value)));
     all

@@ -124,6 +124,7 @@ pub struct Head {
     /// All names and values. One text takes fewer allocations than one for each.
     text: String,
     ends: Vec<HeaderEnds>,
+    raw: Vec<RawHeader>,
     pub(super) error: Option<S3Error>,
     pub(super) is_quiet: bool,
 }
@@ -135,11 +136,25 @@ struct HeaderEnds {
     value: usize,
 }
 
+/// A header whose value is not UTF-8.
+#[derive(Debug, Clone)]
+struct RawHeader {
+    name: String,
+    value: Vec<u8>,
+}
+
 impl Head {
     /// A head without headers.
     #[must_use]
     pub fn new(status: u16) -> Self {
-        Self { status, text: String::with_capacity(320), ends: Vec::with_capacity(8), error: None, is_quiet: false }
+        Self {
+            status,
+            text: String::with_capacity(320),
+            ends: Vec::with_capacity(8),
+            raw: Vec::new(),
+            error: None,
+            is_quiet: false,
+        }
     }
 
     /// Adds a header.
@@ -151,6 +166,15 @@ impl Head {
     pub(super) fn header_of(self, name: &str, value: impl Display) -> Self {
         // Writing to a `String` never fails.
         self.add(name, |text| _ = write!(text, "{value}"))
+    }
+
+    /// Adds a header whose value need not be UTF-8.
+    pub(super) fn bytes_header(mut self, name: &str, value: &[u8]) -> Self {
+        if let Ok(text) = str::from_utf8(value) {
+            return self.header(name, text);
+        }
+        self.raw.push(RawHeader { name: name.into(), value: value.into() });
+        self
     }
 
     fn add(mut self, name: &str, write_value: impl FnOnce(&mut String)) -> Self {
@@ -174,6 +198,11 @@ impl Head {
             *start = ends.value;
             Some((name, value))
         })
+    }
+
+    /// The headers that [`headers`](Self::headers) leaves out, because their values are not UTF-8. An imported object may have such.
+    pub fn raw_headers(&self) -> impl Iterator<Item = (&str, &[u8])> {
+        self.raw.iter().map(|header| (header.name.as_str(), header.value.as_slice()))
     }
 
     /// The value of the first header with this name, which must be in lower case.

@@ -157,13 +157,13 @@ function details(head, bytes) {
     const value = head.getResponseHeader(which);
     return value !== null && name(headerText(value));
   };
-  const own = head.getAllResponseHeaders().match(/^x-amz-meta-[^:]*/gm) ?? [];
+  const own = head.getAllResponseHeaders().match(/^x-(?:amz|minio)-meta-[^:]*/gm) ?? [];
   const expiry = /expiry-date="([^"]+)"/.exec(head.getResponseHeader("x-amz-expiration") ?? "")?.[1];
   /** @typedef {[import("../lib/dom.js").Content, import("../lib/dom.js").Content]} Fact */
   /** @type {Fact[]} */
   const stored = Object.entries(HEADERS).map(([which, title]) => [title, header(which)]);
   /** @type {Fact[]} */
-  const metadata = own.map((which) => [name(which.slice("x-amz-meta-".length)), header(which)]);
+  const metadata = own.map((which) => [name(which.replace(/^x-amz-meta-/, "")), header(which)]);
   /** @type {Fact[]} */
   const checksums = ["CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256"].map((which) => {
     const value = head.getResponseHeader(`x-amz-checksum-${which}`);

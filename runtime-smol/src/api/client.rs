@@ -196,6 +196,7 @@ fn named((object, outcome): (&ObjectToDelete, &Deletion)) -> NamedObject {
 fn head_of(head: &Head) -> ResponseHead {
     let status = StatusCode::try_from(head.status()).unwrap_or(StatusCode::InternalServerError);
     let mut all = head.headers().fold(ResponseHead::new(status), |all, (name, value)| all.text_header(name, value));
+    all = head.raw_headers().fold(all, |all, (name, value)| all.raw_header(name, value));
     if let Some(error) = head.error() {
         all = all
             .telling(ErrorSaid { code: error.code().as_str().into(), message: error.message_for_operators().into() });

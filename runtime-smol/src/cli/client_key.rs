@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Once;
 
 use lode_core::base::address::ServerAddress;
+use lode_core::s3::client::Headers;
 use lode_core::s3::signature::Signer;
 use lode_smol::api::s3::REGION;
 use lode_smol::catalog::root_key::RootKey;
@@ -97,10 +98,11 @@ impl ClientKey {
             Self::Invalid(reason) => return Err(Failure::Usage(reason.clone())),
             Self::Valid(signer) => signer,
         };
-        let mut headers = headers.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+        let mut headers =
+            Headers(headers.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect());
         let signed = signer.sign_headers(method, target, server.as_str(), &mut headers, now());
         signed.map_err(|error| Failure::Usage(error.message().to_owned()))?;
-        Ok(headers.into_iter().map(|(name, value)| name + ": " + &value + "\r\n").collect())
+        Ok(headers.0.into_iter().map(|(name, value)| name + ": " + &value + "\r\n").collect())
     }
 }
 
@@ -236,7 +238,9 @@ mod tests {
             let lines = key.sign("GET", "/objects/a%20b?version=1", &server).unwrap();
             assert!(lines.contains("Credential=tester/") && !lines.contains("tester-secret"), "{lines}");
             let request = format!("{:?}", with_lines(&Request::new(Method::Get, "/"), &lines));
-            assert!(request.contains("x-amz-date") && request.contains("AWS4-HMAC-SHA256"), "{request}");
+            let authorization = lines[lines.find("AWS4-HMAC-SHA256").unwrap()..].lines().next().unwrap();
+            let authorization = format!("{:?}", authorization.as_bytes());
+            assert!(request.contains("x-amz-date") && request.contains(&authorization), "{request}");
         }
         std::fs::write(&file, "AWS_ACCESS_KEY_ID=tester\n").unwrap();
         assert!(matches!(read_key_file(&file), Err(Failure::Usage(_))));

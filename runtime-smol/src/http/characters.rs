@@ -12,9 +12,9 @@ pub(super) fn is_value(text: &[u8]) -> bool {
 }
 
 /// Whether `text` is a valid value for a header that we pass on from a client: no control characters. Characters beyond
-/// ASCII are sent as UTF-8 (`obs-text` of RFC 9110 §5.5).
-pub(super) fn is_text_value(text: &str) -> bool {
-    text.bytes().all(|byte| !byte.is_ascii_control() || byte == b'\t')
+/// ASCII are sent as they are (`obs-text` of RFC 9110 §5.5).
+pub(super) fn is_text_value(text: &[u8]) -> bool {
+    text.iter().all(|&byte| !byte.is_ascii_control() || byte == b'\t')
 }
 
 const TOKEN: [bool; 256] = {
@@ -45,7 +45,7 @@ mod tests {
             assert_eq!(is_token(&[b'a', byte]), token, "{byte}");
             assert_eq!(is_value(&[b'a', byte]), byte == b'\t' || byte == b' ' || byte.is_ascii_graphic(), "{byte}");
             let text = char::from(byte).to_string();
-            assert_eq!(is_text_value(&text), is_value(&[byte]) || !byte.is_ascii(), "{byte}");
+            assert_eq!(is_text_value(text.as_bytes()), is_value(&[byte]) || !byte.is_ascii(), "{byte}");
         }
         assert!(!is_token(b"") && is_value(b""));
     }

@@ -17,6 +17,12 @@ use crate::s3::call::BucketSetting;
 use crate::s3::client::Error;
 use crate::s3::notification;
 
+/// A volume adds this element to a versioning setting that it has inferred from the bucket's versions.
+pub(crate) const INFERRED: &str = "LodeInferred";
+
+pub(crate) const LOCK_ENABLED: &str =
+    "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>";
+
 /// Actions of lifecycle rules that Lode lacks. Without them, a rule removes no more than before.
 const LACKING: [&str; 4] =
     ["Transition", "NoncurrentVersionTransition", "DelMarkerExpiration", "AllVersionsExpiration"];

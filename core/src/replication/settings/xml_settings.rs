@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use serde::Deserialize;
 
-use super::documents::{self, element_texts};
+use super::documents::{self, INFERRED, LOCK_ENABLED, element_texts};
 use super::{Documents, Job, Make, State};
 use crate::base::json::{self, lenient};
 use crate::catalog::Versioning;
@@ -16,6 +16,9 @@ use crate::replication::admin;
 use crate::s3::call::BucketSetting::{self, Encryption, ObjectLock, PublicAccessBlock, Tagging};
 use crate::s3::client::Error;
 use crate::s3::{answer, notification};
+
+const LOST_SETTINGS: &str = "the bucket has versions, but MinIO has no such setting for it, as after renaming its directory. To \
+    keep the versions, it gets suspended versioning, or Object Lock if any of them is locked. Check its other settings";
 
 /// The response to `GET /-/admin/targets`: the destinations to which this store can send events.
 #[derive(Default, Deserialize)]
@@ -37,6 +40,10 @@ impl Job<'_, '_> {
         // The status is known since the bucket was opened. The document is read only for MinIO's exclusions.
         let outcome = self.read_source("versioning").await;
         let document = self.note_failure(outcome)?.flatten().unwrap_or_default();
+        let lacks_status = !document.is_empty() && element_texts(&document, "Status").is_empty();
+        if self.source.versioning.is_some() && (lacks_status || document.contains(INFERRED)) {
+            self.notes.add(State::Remark, LOST_SETTINGS);
+        }
         let mut excluded = element_texts(&document, "Prefix");
         if element_texts(&document, "ExcludeFolders") == ["true"] {
             excluded.push("folders".into());
@@ -86,6 +93,9 @@ impl Job<'_, '_> {
         }
         let wanted = match source {
             Some(text) => documents::plain(setting, &text, &mut self.notes)?,
+            None if setting == ObjectLock && self.source.has_locks => {
+                documents::plain(setting, LOCK_ENABLED, &mut self.notes)?
+            }
             None => None,
         };
         // An import removes no protection, and no setting that the source could not have had.

@@ -9,16 +9,23 @@ use crate::object::origin::{Origin, Way};
 use crate::object::s3_properties::STORAGE_CLASSES;
 use crate::object::{MAX_METADATA_BYTES, Properties};
 use crate::replication::headers::{
-    ENCRYPTION, METADATA_PREFIX, ORIGIN_METADATA, PLAIN_METADATA, is_kms, metadata_bytes, needs_encryption,
-    trim_metadata,
+    DISPUTED_METADATA, ENCRYPTION, LOST_METADATA, METADATA_PREFIX, MISSING_METADATA, ORIGIN_METADATA, PLAIN_METADATA,
+    is_kms, metadata_bytes, needs_encryption, trim_metadata,
 };
 use crate::replication::version_address;
 use crate::s3::client::{Error, Headers};
+use crate::s3::encryption::kms;
 use crate::s3::header_text;
-use crate::s3::origin::ORIGIN;
+use crate::s3::origin::{KMS_KEY, ORIGIN};
+use crate::s3::verbatim::MINIO_META;
 
-const REENCODED: &str =
-    "it was copied, but its headers or metadata were converted from Latin-1 to UTF-8. Check programs that read them";
+const LOST: &str = "it was copied without its metadata and its ETag, because its fs.json is damaged";
+
+const DISPUTED: &str =
+    "it was copied, but MinIO's disks disagree about its metadata, its tags or its lock. Check these";
+
+const CURRENT_ONLY: &str = "it was copied without its version ID and any older versions, because its bucket has no versioning \
+    setting. Enable versioning at the source, and import into a new bucket";
 
 const TRIMMED: &str = "it was copied without its largest metadata entries";
 
@@ -50,6 +57,8 @@ impl Transfer<'_> {
     fn translate_headers(&self, head: &Headers) -> Headers {
         let mirror = self.mirror;
         let is_folder_at_other_store = !mirror.is_target_lode() && self.version.key.ends_with('/');
+        // Other stores refuse bytes that are not UTF-8, or read them in a way of their own. They also ignore MinIO's metadata.
+        let takes_any_header = mirror.is_target_lode() || mirror.target.is_minio();
         let mut headers = Headers::default();
         for (name, value) in &head.0 {
             match name.as_str() {
@@ -74,9 +83,16 @@ impl Transfer<'_> {
                         headers.push(name, encodings.join(","));
                     }
                 }
-                // Amazon would read raw UTF-8 as Latin-1.
-                name if name.starts_with(METADATA_PREFIX) && mirror.target.is_amazon() => {
-                    headers.push(name, header_text::of_metadata(value.clone()));
+                Headers::NOT_UTF8 if takes_any_header => headers.push(name, value),
+                name if name.starts_with(MINIO_META) && takes_any_header => headers.push(name, value),
+                name if name.starts_with(METADATA_PREFIX) && !takes_any_header => {
+                    let bytes = head.bytes_of(name, value);
+                    // Amazon would read raw UTF-8 as Latin-1.
+                    if mirror.target.is_amazon() || str::from_utf8(&bytes).is_err() {
+                        headers.push(name, header_text::of_foreign_metadata(&bytes));
+                    } else {
+                        headers.push(name, value);
+                    }
                 }
                 name if name.starts_with(METADATA_PREFIX) || Properties::HEADERS.contains(&name) => {
                     headers.push(name, value);
@@ -93,6 +109,9 @@ impl Transfer<'_> {
         let origin = Origin { was_kms: is_kms(head), ..self.origin() }.to_string();
         if self.mirror.is_target_lode() {
             headers.push(ORIGIN, origin);
+            if let Some(id) = head.get(kms::KEY_ID).filter(|_| headers.get(ENCRYPTION).is_some()) {
+                headers.push(KMS_KEY, id);
+            }
             return;
         }
         let metadata = headers.0.iter().filter(|(name, _)| name.starts_with(METADATA_PREFIX));
@@ -104,12 +123,18 @@ impl Transfer<'_> {
 
     /// Returns a message for the operator if the copy's headers differ from those that the source has stored.
     pub(super) fn alteration(&self, head: &Headers) -> Option<&'static str> {
+        let source = &self.mirror.source;
+        let has_version_id = head.get("x-amz-version-id").is_some_and(|id| id != "null");
         if self.trims_metadata {
             Some(TRIMMED)
-        } else if head.get("x-amz-missing-meta").is_some_and(|count| count != "0") {
+        } else if head.get(MISSING_METADATA).is_some_and(|count| count != "0") {
             Some(WITHHELD)
-        } else if head.get(Headers::HAD_LATIN1).is_some() {
-            Some(REENCODED)
+        } else if head.get(LOST_METADATA).is_some() {
+            Some(LOST)
+        } else if head.get(DISPUTED_METADATA).is_some() {
+            Some(DISPUTED)
+        } else if has_version_id && source.is_minio() && source.versioning.is_none() && !source.is_limited() {
+            Some(CURRENT_ONLY)
         } else {
             None
         }

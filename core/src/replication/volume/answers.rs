@@ -13,6 +13,7 @@ use super::layout::Format;
 use super::request::{Query, Target};
 use super::version::UNKNOWN_ID;
 use super::{Volume, users};
+use crate::replication::headers::DISPUTED_METADATA;
 use crate::s3::client::{Error, Headers, Request, VOLUME_HEADER};
 use crate::s3::tags::Tags;
 use crate::s3::xml::Element;
@@ -87,7 +88,7 @@ impl Volume {
         if query.has("versions") || query.has("list-type") {
             return self.list_page(bucket, query).map(Answer::document).map_err(unreadable);
         }
-        match self.settings(bucket).map_err(unreadable)?.0.get(query.first()) {
+        match self.served_settings(bucket).map_err(unreadable)?.0.get(query.first()) {
             Some(document) => Ok(Answer::document(document.as_slice())),
             None => Err(Error::refused(404, "NoSuchConfiguration", "the bucket has no such setting")),
         }
@@ -114,6 +115,9 @@ impl Volume {
         let range = range.ok_or_else(|| Error::refused(416, "InvalidRange", "the object has no such range"))?;
 
         let mut headers = description.headers.clone();
+        if object.chosen.is_disputed {
+            headers.push(DISPUTED_METADATA, "1");
+        }
         headers.push("etag", format_args!("\"{}\"", description.etag));
         headers.push("x-amz-version-id", &object.chosen.version.id);
         headers.push("x-amz-tagging-count", description.tags.split_terminator('&').count());

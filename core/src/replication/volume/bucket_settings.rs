@@ -11,7 +11,9 @@ use alloc::vec::Vec;
 use serde::Deserialize;
 
 use super::reader::Reader;
+use super::version::{NULL_ID, Object, State, UNKNOWN_ID};
 use super::xl_meta;
+use crate::replication::settings::documents::{INFERRED, LOCK_ENABLED};
 
 /// The setting that only MinIO's admin API returns.
 pub(super) const QUOTA: &str = "quota";
@@ -27,12 +29,10 @@ const LEGACY_FILES: [(&str, &str); 7] = [
     (QUOTA, "quota.json"),
 ];
 
-const LOCK_ENABLED: &str =
-    "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>";
 const VERSIONING_ENABLED: &str = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 
 /// The documents of the settings that are set, by their names in an S3 query.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct BucketSettings(pub(super) BTreeMap<&'static str, Vec<u8>>);
 
 #[derive(Deserialize)]
@@ -77,6 +77,31 @@ impl BucketSettings {
         Ok(settings)
     }
 
+    /// Adds the settings that a bucket without versioning needs in order to keep its versions and their locks. MinIO serves and
+    /// enforces these even without the settings, which it loses if a bucket's directory is renamed. This walks the whole bucket.
+    pub(super) fn with_lost_versioning(mut self, reader: &Reader, bucket: &str) -> Self {
+        let mut status = None;
+        let mut listing = reader.listing(bucket, "", "");
+        while let Some((_, history)) = reader.next_key(&mut listing) {
+            let mut versions = history.iter().map(|chosen| &chosen.version);
+            if versions.clone().filter_map(|version| version.object()).any(is_locked) {
+                self.set("object-lock", Some(LOCK_ENABLED.as_bytes()));
+                status = Some("Enabled");
+                break;
+            }
+            if versions.any(|version| version.state == State::Marker || ![NULL_ID, UNKNOWN_ID].contains(&&*version.id))
+            {
+                status = Some("Suspended");
+            }
+        }
+        if let Some(status) = status {
+            let document =
+                format!("<VersioningConfiguration><Status>{status}</Status><{INFERRED}/></VersioningConfiguration>");
+            self.set("versioning", Some(document.as_bytes()));
+        }
+        self
+    }
+
     fn parse(bytes: &[u8]) -> Option<Self> {
         let stored: Stored<'_> = xl_meta::parse(bytes.strip_prefix(&[1, 0, 1, 0])?)?;
         let mut settings = Self::default();
@@ -106,6 +131,11 @@ impl BucketSettings {
     pub(super) fn has_versions(&self) -> bool {
         self.0.get("versioning").is_some_and(|document| String::from_utf8_lossy(document).contains("<Status>"))
     }
+}
+
+fn is_locked(object: &Object) -> bool {
+    let is_retained = object.metadata.text("x-amz-object-lock-mode").is_some_and(|mode| !mode.is_empty());
+    is_retained || object.metadata.text("x-amz-object-lock-legal-hold") == Some("ON")
 }
 
 /// Removes an element that MinIO keeps for itself, and leaves out of its responses.

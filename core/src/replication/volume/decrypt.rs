@@ -98,21 +98,26 @@ impl Secrets {
         }
         let entry = |name: &str| metadata.internal(&format!("server-side-encryption-{name}"));
         let decoded = |name: &str| entry(name).and_then(|text| STANDARD.decode(text).ok()).ok_or(UNKNOWN);
-        if entry("sealed-key").is_some() {
+        let is_kms = entry("kms-sealed-key").is_some();
+        if !is_kms && entry("s3-sealed-key").is_none() && entry("sealed-key").is_some() {
             return Err(CLIENT_KEY.into());
         }
         if entry("seal-algorithm") != Some(SEAL_ALGORITHM) {
             return Err(UNKNOWN.into());
         }
-        let is_kms = entry("kms-sealed-key").is_some();
         // MinIO joins bucket and key as paths, which drops the slash at the end of a folder's key.
         let path = format!("{bucket}/{}", key.trim_end_matches('/'));
-        let mut context = BTreeMap::<String, String>::new();
-        if entry("context").is_some() {
-            context = serde_json::from_slice(&decoded("context")?).map_err(|_| UNKNOWN)?;
-        }
-        context.entry(bucket.into()).or_insert_with(|| path.clone());
-        let data_key = self.open_data_key(&decoded("s3-kms-sealed-key")?, &context)?;
+        let sealed_data_key = decoded("s3-kms-sealed-key")?;
+        let open_with = |mut context: BTreeMap<String, String>| {
+            context.entry(bucket.into()).or_insert_with(|| path.clone());
+            self.open_data_key(&sealed_data_key, &context)
+        };
+        // A copy inherits the context of its source, but is sealed with a context only if its own request has asked for one.
+        let stored_context = decoded("context").ok().and_then(|json| serde_json::from_slice(&json).ok());
+        let data_key = match stored_context.filter(|_| is_kms) {
+            Some(context) => open_with(context).or_else(|_| open_with(BTreeMap::new()))?,
+            None => open_with(BTreeMap::new())?,
+        };
 
         let domain: &[u8] = if is_kms { b"SSE-KMS" } else { b"SSE-S3" };
         let sealing_key = derive(&data_key, &[&decoded("iv")?, domain, SEAL_ALGORITHM, path.as_bytes()]);

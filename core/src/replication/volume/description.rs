@@ -12,8 +12,11 @@ use super::decrypt::{ObjectKey, Secrets, decrypted_size};
 use super::version::{Metadata, Object, Part};
 use crate::base::{decimal, hex};
 use crate::object::etag::s3::S3ETag;
-use crate::replication::headers::{ENCRYPTION, OPAQUE_ETAG, VERIFIED_BY_SOURCE};
+use crate::object::is_token_byte;
+use crate::replication::headers::{ENCRYPTION, LOST_METADATA, MISSING_METADATA, OPAQUE_ETAG, VERIFIED_BY_SOURCE};
 use crate::s3::client::Headers;
+use crate::s3::encryption::kms;
+use crate::s3::verbatim;
 
 /// The largest object that S3 allows is a tenth of this.
 const MAX_OBJECT_BYTES: u64 = 50 << 40;
@@ -96,16 +99,16 @@ impl Description {
 
     fn add_headers(&mut self, object: &Object) {
         let headers = &mut self.headers;
-        for (name, value) in object.metadata.headers() {
-            if let Ok(text) = str::from_utf8(value) {
-                headers.push(name, text);
-            } else {
-                headers.push(name, value.iter().copied().map(char::from).collect::<String>());
-                headers.push(Headers::HAD_LATIN1, "1");
-            }
+        add_stored_headers(&object.metadata, headers);
+        if object.has_lost_metadata {
+            headers.push(LOST_METADATA, "1");
         }
         if let Some(key) = &self.key {
             headers.push(ENCRYPTION, if key.is_kms { "aws:kms" } else { "AES256" });
+            if let Some(id) = object.metadata.internal("server-side-encryption-s3-kms-key-id").filter(|_| key.is_kms) {
+                let id = String::from_utf8_lossy(id);
+                headers.push(kms::KEY_ID, [kms::ARN_PREFIX, id.trim_start_matches(kms::ARN_PREFIX)].concat());
+            }
         }
         let checksum = object.metadata.internal("crc").and_then(|stored| match &self.key {
             Some(key) => key.open_value("object-checksum", stored),
@@ -122,6 +125,24 @@ impl Description {
         {
             headers.push(OPAQUE_ETAG, "1");
         }
+    }
+}
+
+/// Metadata from a form or a query can have any bytes, even those that no header can carry.
+fn add_stored_headers(metadata: &Metadata, headers: &mut Headers) {
+    let mut missing = 0_usize;
+    for (name, stored) in metadata.headers().chain(metadata.minio_headers()) {
+        // MinIO sends a line break as a space.
+        let value: Vec<u8> =
+            stored.iter().map(|&byte| if matches!(byte, b'\r' | b'\n') { b' ' } else { byte }).collect();
+        if name.bytes().all(is_token_byte) && verbatim::is_sendable(&value) {
+            headers.push_bytes(name, value.trim_ascii());
+        } else {
+            missing += 1;
+        }
+    }
+    if missing > 0 {
+        headers.push(MISSING_METADATA, missing);
     }
 }
 

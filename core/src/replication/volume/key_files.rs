@@ -13,7 +13,7 @@ use super::layout::{Format, SYSTEM_DIRECTORY};
 use super::reader::LODE_DIRECTORY;
 use super::shards::part_path;
 use super::vote::Sighting;
-use super::{Volume, xl_meta};
+use super::{Volume, data_directory, xl_meta};
 
 /// What to delete on each disk. A disk need not have all of it.
 ///
@@ -54,7 +54,8 @@ fn is_below_bucket(path: &str) -> bool {
 }
 
 impl Volume {
-    /// The files of all versions of these keys. They include what a disk that was away still has of earlier versions.
+    /// The files of all versions of these keys. They include what a disk that was away still has of earlier versions, and the
+    /// parts that MinIO has failed to delete with their versions. Those would later look like an object that has lost its `xl.meta`.
     #[must_use]
     pub fn files_of(&self, bucket: &str, keys: &[String]) -> KeyFiles {
         let reader = &self.reader;
@@ -70,14 +71,14 @@ impl Volume {
             found.add_with_parents(&path);
             let mut parts = BTreeSet::new();
             for disk in reader.layout.disks() {
+                parts.extend(data_directory::all_parts(&*reader.files, disk.index, &path));
                 let Sighting::Versions(versions) = place.look_up(&*reader.files, disk.index, key) else { continue };
                 for stored in versions.iter().filter(|stored| stored.inline.is_none()) {
                     let Some(object) = stored.version.object() else { continue };
-                    let Some(erasure) = &object.erasure else { continue };
-                    parts.extend(object.parts.iter().map(|part| part_path(&path, erasure, part)));
-                    found.directories.insert(format!("{path}/{}", erasure.directory));
+                    parts.extend(object.parts.iter().map(|part| part_path(&path, stored.directory, part)));
                 }
             }
+            found.directories.extend(parts.iter().filter_map(|part| Some(String::from(part.rsplit_once('/')?.0))));
             found.files.extend(parts);
             if place.format == Format::Erasure {
                 found.files.push(format!("{path}/{}", xl_meta::FILE_NAME));

@@ -12,7 +12,9 @@ use alloc::{format, vec};
 use highway::{HighwayHash as _, HighwayHasher, Key};
 
 use super::chunks::Chunks;
+use super::data_directory::DataDirectory;
 use super::driver::{Files, OpenFile};
+use super::layout::MAX_SET_SIZE;
 use super::parity::{Shard, interpolate};
 use super::version::{Erasure, Part};
 use super::vote::Holder;
@@ -22,6 +24,9 @@ const HASH_BYTES: usize = 32;
 
 /// The key that every MinIO uses, as four little-endian numbers.
 const HASH_KEY: Key = Key([0xcd8a_238e_fa34_e74b, 0x5285_96bb_e683_3e26, 0x1444_9fa3_5d93_0f04, 0xa036_de22_139d_e097]);
+
+/// The size of the blocks that MinIO has written since 2021.
+const USUAL_BLOCK_BYTES: usize = 1 << 20;
 
 pub(super) struct ShardedPart {
     files: Arc<dyn Files>,
@@ -44,9 +49,9 @@ struct ShardFile {
     file: Option<Box<dyn OpenFile>>,
 }
 
-/// The path of a part's file on each disk. `key_directory` has no slash at its end.
-pub(super) fn part_path(key_directory: &str, erasure: &Erasure, part: &Part) -> String {
-    format!("{key_directory}/{}/part.{}", erasure.directory, part.number)
+/// The path of a part's file. `key_directory` has no slash at its end.
+pub(super) fn part_path(key_directory: &str, directory: DataDirectory, part: &Part) -> String {
+    format!("{key_directory}/{}/part.{}", directory.name(), part.number)
 }
 
 impl ShardedPart {
@@ -62,7 +67,7 @@ impl ShardedPart {
         let shard_file = |holder: &Holder| {
             let path = match holder.inline {
                 Some(_) => format!("{key_directory}/{}", xl_meta::FILE_NAME),
-                None => part_path(key_directory, erasure, part),
+                None => part_path(key_directory, holder.directory, part),
             };
             let start = holder.inline.as_ref().map_or(0, |inline| inline.start);
             Some(ShardFile { disk: holder.disk, index: holder.shard?, path, start, file: None })
@@ -143,11 +148,25 @@ impl ShardFile {
         };
         let mut bytes = vec![0; HASH_BYTES + length];
         file.read_at(self.start + offset, &mut bytes)?;
-        let hash = HighwayHasher::new(HASH_KEY).hash256(&bytes[HASH_BYTES..]).map(u64::to_le_bytes);
-        if hash.as_flattened() != &bytes[..HASH_BYTES] {
+        if !matches_hash(&bytes) {
             return Err("a shard does not match its hash".into());
         }
         bytes.drain(..HASH_BYTES);
         Ok(bytes)
     }
+}
+
+/// Whether a share of a block matches the hash before it.
+fn matches_hash(bytes: &[u8]) -> bool {
+    let Some((stored, share)) = bytes.split_at_checked(HASH_BYTES) else { return false };
+    HighwayHasher::new(HASH_KEY).hash256(share).map(u64::to_le_bytes).as_flattened() == stored
+}
+
+/// Whether a file is a shard, for any number of data shards.
+pub(super) fn is_shard(file: &dyn OpenFile) -> bool {
+    let size_bytes = usize::try_from(file.facts().size_bytes).unwrap_or(usize::MAX);
+    let mut start = vec![0; size_bytes.min(HASH_BYTES + USUAL_BLOCK_BYTES)];
+    let mut share_sizes = (1..=MAX_SET_SIZE).map(|data_shards| USUAL_BLOCK_BYTES.div_ceil(data_shards));
+    file.read_at(0, &mut start).is_ok()
+        && share_sizes.any(|bytes| matches_hash(&start[..start.len().min(HASH_BYTES + bytes)]))
 }

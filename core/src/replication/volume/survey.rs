@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use sha2::{Digest as _, Sha256};
 
 use super::listing::History;
+use super::place::ORPHANED_PARTS;
 use super::version::{Object, State};
 use super::{Volume, users};
 use crate::base::hex;
@@ -54,6 +55,13 @@ impl Fingerprint {
     }
 
     fn add_key(&mut self, key: &str, history: &History) {
+        // No client sees such parts, and MinIO's scanner deletes them.
+        if history
+            .iter()
+            .all(|chosen| matches!(&chosen.version.state, State::Unreadable(cause) if cause == ORPHANED_PARTS))
+        {
+            return;
+        }
         self.add(key);
         for chosen in history.iter() {
             let version = &chosen.version;

@@ -6,6 +6,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::object::Properties;
+use crate::s3::verbatim::MINIO_META;
 
 /// The ID of a version that was written without versioning.
 pub(super) const NULL_ID: &str = "null";
@@ -20,7 +21,7 @@ pub(super) const INTERNAL_PREFIX: &str = "x-minio-internal-";
 const INTERNAL_ENTRIES: [&str; 6] =
     ["compression", "actual-size", "crc", "encrypted-multipart", "transition-status", "server-side-encryption-"];
 
-/// Two disks agree about a version if they have equal values of this type.
+/// Two disks agree about a version if they have equal values of this type. Each may keep its shards in another directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Version {
     pub(super) id: String,
@@ -45,6 +46,8 @@ pub(super) struct Object {
     pub(super) parts: Vec<Part>,
     /// `None` if the object is one plain file, which holds all parts.
     pub(super) erasure: Option<Erasure>,
+    /// Whether the file with its metadata is damaged.
+    pub(super) has_lost_metadata: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,8 +61,6 @@ pub(super) struct Part {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Erasure {
-    /// The name of the directory with the parts, below the key's directory.
-    pub(super) directory: String,
     pub(super) data_shards: u8,
     pub(super) parity_shards: u8,
     /// Each part is coded in blocks of this size.
@@ -78,6 +79,22 @@ impl Version {
     pub(super) const fn object(&self) -> Option<&Object> {
         if let State::Object(object) = &self.state { Some(object) } else { None }
     }
+
+    /// Whether two forms of a version have the same shards, so that MinIO reads them together. That is so if they have the same ETag,
+    /// whatever their other metadata. Without an ETag, only equal times show it.
+    pub(super) fn has_same_content(&self, other: &Self) -> bool {
+        let (State::Object(ours), State::Object(theirs)) = (&self.state, &other.state) else {
+            return self.state == other.state;
+        };
+        let etag = ours.metadata.text("etag").unwrap_or_default();
+        let is_same_upload = etag == theirs.metadata.text("etag").unwrap_or_default()
+            && (!etag.is_empty() || self.modified_nanos == other.modified_nanos);
+        is_same_upload
+            && ours.parts == theirs.parts
+            && ours.erasure == theirs.erasure
+            && ours.metadata.internal("compression") == theirs.metadata.internal("compression")
+            && ours.metadata.is_encrypted() == theirs.metadata.is_encrypted()
+    }
 }
 
 impl Metadata {
@@ -86,6 +103,7 @@ impl Metadata {
         let name = String::from_utf8_lossy(name).to_ascii_lowercase();
         let is_needed = match name.strip_prefix(INTERNAL_PREFIX) {
             Some(entry) => INTERNAL_ENTRIES.iter().any(|known| entry.starts_with(known)),
+            None if name.starts_with(MINIO_META) => true,
             None => is_header(&name) || matches!(name.as_str(), "etag" | "x-amz-tagging" | "x-amz-restore"),
         };
         if is_needed {
@@ -103,11 +121,22 @@ impl Metadata {
     }
 
     pub(super) fn is_encrypted(&self) -> bool {
-        let mut internal_names = self.0.keys().filter_map(|name| name.strip_prefix(INTERNAL_PREFIX));
-        internal_names.any(|name| name.starts_with("server-side-encryption-") || name == "encrypted-multipart")
+        let internal_names = self.0.keys().filter_map(|name| name.strip_prefix(INTERNAL_PREFIX));
+        // Each copy of an SSE-KMS object inherits its context, even a copy that is not encrypted.
+        internal_names
+            .filter(|name| *name != "server-side-encryption-context")
+            .any(|name| name.starts_with("server-side-encryption-") || name == "encrypted-multipart")
     }
 
-    /// The entries that a client gets as headers.
+    /// The entries `x-minio-meta-*`. They are apart from the other headers, because the fingerprint of a volume does not cover them.
+    pub(super) fn minio_headers(&self) -> impl Iterator<Item = (&str, &[u8])> {
+        self.0
+            .iter()
+            .filter(|(name, _)| name.starts_with(MINIO_META))
+            .map(|(name, value)| (name.as_str(), value.as_slice()))
+    }
+
+    /// The other entries that a client gets as headers.
     pub(super) fn headers(&self) -> impl Iterator<Item = (&str, &[u8])> {
         self.0.iter().filter(|(name, _)| is_header(name)).map(|(name, value)| (name.as_str(), value.as_slice()))
     }

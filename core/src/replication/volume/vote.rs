@@ -4,6 +4,8 @@
 //! So a version is believed only if as many disks have it as MinIO needs for a read. It is ignored if so many lack it that MinIO
 //! cannot have acknowledged it, or has deleted it since. In between, missing disks would have to decide, and the version is
 //! reported as unreadable.
+//!
+//! Like MinIO, this counts disks together if they have the same content, even if they differ in its time or its metadata.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -12,6 +14,7 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::ops::Range;
 
+use super::data_directory::DataDirectory;
 use super::layout::{Disk, ErasureSet};
 use super::version::{State, UNKNOWN_ID, Version};
 use super::xl_meta::DiskVersion;
@@ -34,6 +37,8 @@ pub(super) struct Chosen {
     pub(super) version: Version,
     /// The disks that have it.
     pub(super) holders: Vec<Holder>,
+    /// Whether the disks agree about its content, but cannot decide about its metadata.
+    pub(super) is_disputed: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,6 +46,7 @@ pub(super) struct Holder {
     pub(super) disk: usize,
     /// Which shard it has, counted from 0, if that is certain.
     pub(super) shard: Option<u8>,
+    pub(super) directory: DataDirectory,
     /// Where its `xl.meta` holds that shard.
     pub(super) inline: Option<Range<u64>>,
 }
@@ -58,6 +64,13 @@ pub(super) struct Quorum {
     set_size: usize,
     read: usize,
     write: usize,
+}
+
+impl Chosen {
+    /// A version that is only listed, and not read from any disk.
+    pub(super) const fn without_holders(version: Version) -> Self {
+        Self { version, holders: Vec::new(), is_disputed: false }
+    }
 }
 
 impl Quorum {
@@ -132,15 +145,14 @@ fn choose_in_set(set: &ErasureSet, sightings: &mut [Sighting]) -> Vec<Chosen> {
     if chosen.is_empty() {
         let may_hide_versions = ballot.witnesses.len() * 2 <= set.size;
         let cause = ballot.error.filter(|_| may_hide_versions).or(ballot.foreign);
-        chosen
-            .extend(cause.map(|cause| Chosen { version: Version::unreadable(UNKNOWN_ID, cause), holders: Vec::new() }));
+        chosen.extend(cause.map(|cause| Chosen::without_holders(Version::unreadable(UNKNOWN_ID, cause))));
     }
     chosen
 }
 
 impl Ballot {
-    fn add(&mut self, disk: &Disk, DiskVersion { version, placement, inline }: DiskVersion) {
-        let holder = Holder { disk: disk.index, shard: placement.shard_at(disk.position), inline };
+    fn add(&mut self, disk: &Disk, DiskVersion { version, placement, directory, inline }: DiskVersion) {
+        let holder = Holder { disk: disk.index, shard: placement.shard_at(disk.position), directory, inline };
         let position = match self.positions.get(&version.id) {
             Some(position) => *position,
             None => {
@@ -156,7 +168,7 @@ impl Ballot {
         }
         match forms.iter_mut().find(|form| form.version == version) {
             Some(form) => form.holders.push(holder),
-            None => forms.push(Chosen { version, holders: alloc::vec![holder] }),
+            None => forms.push(Chosen { version, holders: alloc::vec![holder], is_disputed: false }),
         }
     }
 
@@ -165,15 +177,41 @@ impl Ballot {
         quorum.judge(holders.len(), self.witnesses.iter().filter(lacks_it).count())
     }
 
+    fn judge_form(&self, set_size: usize, form: &Chosen) -> Verdict {
+        self.judge(Quorum::for_version(&form.version, set_size), &form.holders)
+    }
+
+    /// Returns the form at `index` together with the disks that have its content in another form, if these disks suffice.
+    fn join(&self, set_size: usize, forms: &[Chosen], index: usize) -> Option<Chosen> {
+        let leader = &forms[index];
+        let verdict = self.judge_form(set_size, leader);
+        let mut joined = leader.clone();
+        for (_, other) in forms.iter().enumerate().filter(|(other_index, _)| *other_index != index) {
+            // Another upload of the same content may have other shards, if it is encrypted. So it is used only if it is needed.
+            let may_help = verdict != Verdict::Exists || other.version.modified_nanos == leader.version.modified_nanos;
+            if !may_help || !leader.version.has_same_content(&other.version) {
+                continue;
+            }
+            joined.holders.extend(other.holders.iter().cloned());
+            let may_be_right = verdict == Verdict::Gone || self.judge_form(set_size, other) != Verdict::Gone;
+            joined.is_disputed |= may_be_right && other.version.state != leader.version.state;
+        }
+        (self.judge_form(set_size, &joined) == Verdict::Exists).then_some(joined)
+    }
+
     /// Chooses among the forms of one version. They differ if it was overwritten or retagged while a disk was away.
     fn decide(&self, set_size: usize, mut forms: Vec<Chosen>) -> Option<Chosen> {
         forms.sort_by_key(|form| Reverse((form.version.modified_nanos, form.holders.len())));
-        let verdict = |form: &Chosen| self.judge(Quorum::for_version(&form.version, set_size), &form.holders);
-        let best = forms.iter().position(|form| verdict(form) != Verdict::Gone);
-        if let Some(index) = best
-            && verdict(&forms[index]) == Verdict::Exists
+        if let [only] = forms.as_slice()
+            && self.judge_form(set_size, only) == Verdict::Exists
         {
-            return Some(forms.swap_remove(index));
+            return forms.pop();
+        }
+        let best = forms.iter().position(|form| self.judge_form(set_size, form) != Verdict::Gone);
+        // An older form must not stand in for one that MinIO may have acknowledged.
+        let mut leaders = best.map_or(0..forms.len(), |index| index..index + 1);
+        if let Some(joined) = leaders.find_map(|index| self.join(set_size, &forms, index)) {
+            return Some(joined);
         }
         let doubtful = &forms.get(best.unwrap_or(0))?;
         let quorum = Quorum::for_version(&doubtful.version, set_size);
@@ -188,7 +226,7 @@ impl Ballot {
             cause += &format!(". On one of the others, {error}");
         }
         let version = Version { state: State::Unreadable(cause), ..doubtful.version.clone() };
-        Some(Chosen { version, holders: Vec::new() })
+        Some(Chosen::without_holders(version))
     }
 }
 
@@ -199,19 +237,21 @@ mod tests {
     use proptest::prelude::*;
 
     use super::super::version::{Erasure, Metadata, NULL_ID, Object};
-    use super::super::xl_meta::Placement;
     use super::*;
 
     fn object(modified_nanos: u64, data_shards: u8, parity_shards: u8) -> Version {
-        let erasure = Erasure { directory: String::new(), data_shards, parity_shards, block_bytes: 1 };
-        let object = Object { metadata: Metadata::default(), parts: Vec::new(), erasure: Some(erasure) };
+        let erasure = Erasure { data_shards, parity_shards, block_bytes: 1 };
+        let object = Object {
+            metadata: Metadata::default(),
+            parts: Vec::new(),
+            erasure: Some(erasure),
+            has_lost_metadata: false,
+        };
         Version { id: NULL_ID.into(), modified_nanos, state: State::Object(object) }
     }
 
     fn having(version: Option<&Version>) -> Sighting {
-        let on_disk = |version: &Version| {
-            vec![DiskVersion { version: version.clone(), placement: Placement::default(), inline: None }]
-        };
+        let on_disk = |version: &Version| vec![DiskVersion::without_shards(version.clone())];
         version.map(on_disk).map_or(Sighting::Absent, Sighting::Versions)
     }
 
@@ -267,6 +307,30 @@ mod tests {
         let chosen = choose(&[set(4, 0..4)], vec![damaged(), damaged(), damaged(), Sighting::Absent]);
         assert_eq!(chosen[0].version, Version::unreadable(UNKNOWN_ID, "damaged"));
         assert_eq!(choose(&[set(4, 0..4)], vec![damaged(), Sighting::Absent, Sighting::Absent, Sighting::Absent]), []);
+    }
+
+    #[test]
+    fn disks_count_together_only_if_they_have_the_same_content() {
+        let form = |modified_nanos: u64, etag: &str, tags: &str| {
+            let mut version = object(modified_nanos, 4, 2);
+            if let State::Object(object) = &mut version.state {
+                object.metadata.add(b"etag", etag.as_bytes());
+                object.metadata.add(b"x-amz-tagging", tags.as_bytes());
+            }
+            version
+        };
+        let half_and_half = |other: &Version| {
+            let sightings =
+                (0..6).map(|disk| having(Some(&if disk < 3 { form(1, "a", "") } else { other.clone() }))).collect();
+            choose(&[set(6, 0..6)], sightings).remove(0)
+        };
+        let later = half_and_half(&form(2, "a", ""));
+        assert_eq!(later.version, form(2, "a", ""));
+        assert!(later.holders.len() == 6 && !later.is_disputed);
+        assert!(half_and_half(&form(1, "a", "tag=1")).is_disputed);
+        for modified_nanos in [1, 2] {
+            assert!(half_and_half(&form(modified_nanos, "b", "")).version.object().is_none());
+        }
     }
 
     #[test]

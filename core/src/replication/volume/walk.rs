@@ -13,7 +13,7 @@ use super::driver::{EntryKind, FileError, Files};
 use super::layout::Format;
 use super::place::{BucketPlace, FOLDER_SUFFIX};
 use super::vote::Sighting;
-use super::xl_meta;
+use super::{data_directory, xl_meta};
 
 const SPECIAL_FILE: &str = "it is a symbolic link or a special file. Links are not followed";
 const INVALID_NAME: &str = "its name is not UTF-8. Rename it";
@@ -162,7 +162,7 @@ impl Walker {
         match entry.kind {
             None => Sighting::Foreign(INVALID_NAME.into()),
             Some(EntryKind::Special) => Sighting::Foreign(SPECIAL_FILE.into()),
-            Some(EntryKind::File) if is_erasure => judge_file(files, &entry.key),
+            Some(EntryKind::File) if is_erasure => judge_file(files, key),
             Some(EntryKind::File) => self.place.look_up(files, self.disk, key),
             Some(EntryKind::Directory) => {
                 let sighting = self.place.look_up(files, self.disk, key);
@@ -179,8 +179,8 @@ impl Walker {
     /// Whether a directory has more than the `xl.meta` and the parts of its own key.
     fn may_have_keys_below(&self, files: &dyn Files, directory: &str, sighting: &Sighting) -> bool {
         let Sighting::Versions(versions) = sighting else { return true };
-        let objects = versions.iter().filter_map(|version| version.version.object()?.erasure.as_ref());
-        let own_directories: BTreeSet<_> = objects.map(|erasure| erasure.directory.as_bytes()).collect();
+        let objects = versions.iter().filter(|stored| stored.version.object().is_some());
+        let own_directories: BTreeSet<_> = objects.map(|stored| stored.directory.name().into_bytes()).collect();
         let mut has_others = false;
         let listed = files.list(self.disk, directory, &mut |name, _| {
             has_others |= name != xl_meta::FILE_NAME.as_bytes() && !own_directories.contains(name);
@@ -190,8 +190,10 @@ impl Walker {
 }
 
 /// In a volume with shards, no file is an object. But one that MinIO has not written may be somebody's data.
-fn judge_file(files: &dyn Files, name: &str) -> Sighting {
-    let is_part = name.strip_prefix("part.").is_some_and(|number| number.parse::<u32>().is_ok());
+fn judge_file(files: &dyn Files, key: &str) -> Sighting {
+    let (parent, name) = key.rsplit_once('/').unwrap_or(("", key));
+    // A part without its `xl.meta` is reported with the key that it belongs to.
+    let is_part = !parent.is_empty() && data_directory::is_part_name(name);
     match name {
         "xl.json" => Sighting::Foreign(LEGACY_FILE.into()),
         xl_meta::FILE_NAME | "xl.meta.bkp" => Sighting::Absent,

@@ -22,6 +22,7 @@ use rmp::decode;
 use serde::Deserialize;
 use twox_hash::XxHash64;
 
+use super::data_directory::{DataDirectory, uuid_text};
 use super::driver::OpenFile;
 use super::layout::MAX_SET_SIZE;
 use super::version::{Erasure, Metadata, NULL_ID, Object, Part, State, UNKNOWN_ID, Version};
@@ -55,6 +56,7 @@ const LEGACY_FORMAT: &str = "it has MinIO's format from before mid-2020. Import 
 pub(super) struct DiskVersion {
     pub(super) version: Version,
     pub(super) placement: Placement,
+    pub(super) directory: DataDirectory,
     /// Where `xl.meta` holds this disk's shard. With `None`, each part has a file.
     pub(super) inline: Option<Range<u64>>,
 }
@@ -66,6 +68,12 @@ pub(super) struct Placement {
     distribution: Vec<u8>,
     /// The shard that this disk claims to have.
     index: u8,
+}
+
+impl DiskVersion {
+    pub(super) fn without_shards(version: Version) -> Self {
+        Self { version, placement: Placement::default(), directory: DataDirectory::default(), inline: None }
+    }
 }
 
 impl Placement {
@@ -250,24 +258,24 @@ impl Cursor<'_> {
 
 impl Entry<'_> {
     fn into_version(self, inline: &BTreeMap<String, Range<u64>>) -> DiskVersion {
-        let without_content = |version| DiskVersion { version, placement: Placement::default(), inline: None };
         match self {
             Self { kind: 1, object: Some(entry), .. } => {
                 let version = entry.to_version();
-                let directory = uuid_text(entry.d_dir).unwrap_or_default();
-                let inline = inline.get(&version.id).or_else(|| inline.get(&directory)).cloned();
+                let directory = DataDirectory::read(entry.d_dir).unwrap_or_default();
+                let inline = inline.get(&version.id).or_else(|| inline.get(&directory.name())).cloned();
                 DiskVersion {
                     version,
                     placement: Placement { distribution: entry.ec_dist, index: entry.ec_index },
+                    directory,
                     inline,
                 }
             }
             Self { kind: 2, marker: Some(entry), .. } => {
                 let state = if is_removed(entry.meta_sys.as_ref()) { State::Removed } else { State::Marker };
-                without_content(version_of(entry.id, entry.m_time, state))
+                DiskVersion::without_shards(version_of(entry.id, entry.m_time, state))
             }
-            Self { kind: 3, .. } => without_content(Version::unreadable(NULL_ID, LEGACY_FORMAT)),
-            _ => without_content(Version::unreadable(UNKNOWN_ID, UNKNOWN_FORMAT)),
+            Self { kind: 3, .. } => DiskVersion::without_shards(Version::unreadable(NULL_ID, LEGACY_FORMAT)),
+            _ => DiskVersion::without_shards(Version::unreadable(UNKNOWN_ID, UNKNOWN_FORMAT)),
         }
     }
 }
@@ -290,17 +298,13 @@ impl ObjectEntry<'_> {
         if !has_known_algorithms || !has_valid_code || !(1..=MAX_BLOCK_BYTES).contains(&self.ec_b_size) {
             return None;
         }
+        DataDirectory::read(self.d_dir)?;
         let mut metadata = Metadata::default();
         for (name, value) in self.meta_usr.iter().chain(&self.meta_sys).flatten() {
             metadata.add(name, value.unwrap_or_default());
         }
-        let erasure = Erasure {
-            directory: uuid_text(self.d_dir)?,
-            data_shards: self.ec_m,
-            parity_shards: self.ec_n,
-            block_bytes: self.ec_b_size,
-        };
-        Some(Object { metadata, parts: self.parts()?, erasure: Some(erasure) })
+        let erasure = Erasure { data_shards: self.ec_m, parity_shards: self.ec_n, block_bytes: self.ec_b_size };
+        Some(Object { metadata, parts: self.parts()?, erasure: Some(erasure), has_lost_metadata: false })
     }
 
     fn parts(&self) -> Option<Vec<Part>> {
@@ -337,12 +341,4 @@ fn is_removed(internal: Option<&RawMap<'_>>) -> bool {
         b"x-minio-internal-purgestatus" | b"purgestatus" => value.is_some_and(|status| !status.is_empty()),
         _ => false,
     })
-}
-
-fn uuid_text(bytes: &[u8]) -> Option<String> {
-    let mut text = format!("{:032x}", u128::from_be_bytes(bytes.try_into().ok()?));
-    for position in [20, 16, 12, 8] {
-        text.insert(position, '-');
-    }
-    Some(text)
 }

@@ -231,7 +231,7 @@ impl Store {
         }
         if let Some((credentials, signer)) = self.key.as_deref() {
             credentials.token.iter().for_each(|token| headers.push("x-amz-security-token", token));
-            let signed = signer.sign_headers(call.method, &target, &host, &mut headers.0, self.transport.time_of_day());
+            let signed = signer.sign_headers(call.method, &target, &host, &mut headers, self.transport.time_of_day());
             signed.map_err(|_| Error::refused(400, "InvalidURI", "the request cannot be signed"))?;
         }
         Ok(Request { method: call.method, host, target, headers, body })

@@ -1,5 +1,6 @@
 //! What the client needs from its driver: requests go out, and responses come back.
 
+use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -8,6 +9,7 @@ use core::time::Duration;
 
 use super::{BoxFuture, Error};
 use crate::base::time::WallTime;
+use crate::s3::header_text;
 
 /// The way to one endpoint.
 pub trait Transport: Send + Sync {
@@ -25,7 +27,7 @@ pub trait Content: Send {
     fn read<'a>(&'a mut self, into: &'a mut [u8]) -> BoxFuture<'a, Result<usize, Error>>;
 }
 
-/// Names in lower case, and their values.
+/// Names in lower case, and their values. A transport sends their [`bytes`](Self::bytes).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Headers(pub Vec<(String, String)>);
 
@@ -51,8 +53,9 @@ pub struct Response {
 }
 
 impl Headers {
-    /// A transport adds this to a response if it has converted a value from Latin-1. No real header can have this name.
-    pub const HAD_LATIN1: &str = ":latin1";
+    /// The value of such an entry names a header that is not UTF-8. Each character of that header stands for one byte, as in
+    /// Latin-1. No real header can have this name.
+    pub(crate) const NOT_UTF8: &str = ":not-utf-8";
 
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
@@ -61,6 +64,29 @@ impl Headers {
 
     pub fn push(&mut self, name: &str, value: impl ToString) {
         self.0.push((name.to_ascii_lowercase(), value.to_string()));
+    }
+
+    /// Adds a header whose value need not be UTF-8.
+    pub fn push_bytes(&mut self, name: &str, value: &[u8]) {
+        if str::from_utf8(value).is_err() {
+            self.push(Self::NOT_UTF8, name.to_ascii_lowercase());
+        }
+        self.0.push((name.to_ascii_lowercase(), header_text::of_bytes(value.into())));
+    }
+
+    /// The names, and the values as they are sent.
+    pub fn bytes(&self) -> impl Iterator<Item = (&str, Cow<'_, [u8]>)> {
+        let real = self.0.iter().filter(|(name, _)| name != Self::NOT_UTF8);
+        real.map(|(name, value)| (name.as_str(), self.bytes_of(name, value)))
+    }
+
+    /// The bytes that the value of one of these headers stands for.
+    pub(crate) fn bytes_of<'a>(&self, name: &str, value: &'a str) -> Cow<'a, [u8]> {
+        if value.is_ascii() || !self.0.iter().any(|(entry, marked)| entry == Self::NOT_UTF8 && marked == name) {
+            return Cow::Borrowed(value.as_bytes());
+        }
+        let bytes: Result<Vec<u8>, _> = value.chars().map(u8::try_from).collect();
+        bytes.map_or(Cow::Borrowed(value.as_bytes()), Cow::Owned)
     }
 }
 

@@ -15,11 +15,11 @@ use crate::s3::request::RequestHead;
 
 pub(super) const KMS: &str = "aws:kms";
 
-const KEY_ID: &str = "x-amz-server-side-encryption-aws-kms-key-id";
+pub(crate) const KEY_ID: &str = "x-amz-server-side-encryption-aws-kms-key-id";
 
-const ARN_PREFIX: &str = "arn:aws:kms:";
+pub(crate) const ARN_PREFIX: &str = "arn:aws:kms:";
 
-const PROPERTY: &str = "s3-kms-key";
+pub(crate) const PROPERTY: &str = "s3-kms-key";
 
 /// The key ID that a client or a bucket has named for `aws:kms`. It is empty for the default key.
 #[derive(Debug, Clone, PartialEq, Eq)]

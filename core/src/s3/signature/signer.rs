@@ -14,6 +14,7 @@ use crate::auth::access_key::SecretKey;
 use crate::base::hex;
 use crate::base::name::escape::{escape_except, is_unreserved};
 use crate::base::time::WallTime;
+use crate::s3::client::Headers;
 use crate::s3::error::S3Error;
 use crate::s3::request::{Part, RequestHead, canonical as canonical_spelling};
 use crate::s3::time::stamp;
@@ -71,17 +72,18 @@ impl Signer {
         method: &str,
         target: &str,
         host: &str,
-        headers: &mut Vec<(String, String)>,
+        headers: &mut Headers,
         now: WallTime,
     ) -> Result<(), S3Error> {
         let stamp = stamp(now);
-        headers.push(("x-amz-date".into(), text(&stamp)));
-        if !headers.iter().any(|(name, _)| name == "x-amz-content-sha256") {
-            headers.push(("x-amz-content-sha256".into(), text(UNSIGNED)));
+        headers.push("x-amz-date", text(&stamp));
+        if headers.get("x-amz-content-sha256").is_none() {
+            headers.push("x-amz-content-sha256", text(UNSIGNED));
         }
         let starts = ["x-amz-", "x-lode-", "content-md5", "content-type"];
-        let signed = headers.iter().filter(|(name, _)| starts.iter().any(|start| name.starts_with(start)));
-        let signed = signed.map(|(name, value)| (name.as_str(), value.as_bytes()));
+        let sent: Vec<_> = headers.bytes().collect();
+        let signed = sent.iter().filter(|(name, _)| starts.iter().any(|start| name.starts_with(start)));
+        let signed = signed.map(|(name, value)| (*name, &**value));
         let signed: Vec<_> = signed.chain([("host", host.as_bytes())]).collect();
         let mut names: Vec<_> = signed.iter().map(|(name, _)| *name).collect();
         names.sort_unstable();
@@ -89,7 +91,7 @@ impl Signer {
         let (names, head) = (names.join(";"), RequestHead { method, target: target.as_bytes(), headers: &signed });
         let (credential, signature) = (self.credential(&stamp), self.signature(&head, stamp, &names, Place::Header)?);
         let value = alloc::format!("{ALGORITHM} Credential={credential}, SignedHeaders={names}, Signature={signature}");
-        headers.push(("authorization".into(), value));
+        headers.push("authorization", value);
         Ok(())
     }
 

@@ -3,6 +3,7 @@
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::ToString as _;
+use alloc::vec::Vec;
 
 use super::{check_key, etag, modified, size_of};
 use crate::api_server::messages::ApiResponse;
@@ -24,7 +25,7 @@ use crate::s3::request::RequestHead;
 use crate::s3::time::HttpDate;
 use crate::s3::upload::{DEFAULT_CONTENT_TYPE, DEFAULT_STORAGE_CLASS};
 use crate::s3::website::{REDIRECT, REDIRECT_HEADER};
-use crate::s3::{header_text, kept};
+use crate::s3::{header_text, kept, verbatim};
 use crate::s3_service::copy::head_only;
 use crate::s3_service::expiration::{EXPIRATION, Expiration};
 use crate::s3_service::object_parts::SelectedPart;
@@ -214,9 +215,16 @@ impl ResponseOptions {
                 answer = answer.header(name, &value);
             }
         }
-        let own = properties.headers().filter(|(name, _)| has_body || matches!(*name, "cache-control" | "expires"));
-        let is_replaced = |name: &str| self.overrides.iter().any(|(replaced, _)| replaced == name);
-        for (name, value) in own.filter(|(name, _)| !is_replaced(name)) {
+        let is_sent = |name: &str| {
+            let is_overridden = self.overrides.iter().any(|(overridden, _)| overridden == name);
+            !is_overridden && (has_body || matches!(name, "cache-control" | "expires"))
+        };
+        let exact: Vec<_> = verbatim::headers(properties).collect();
+        for header in exact.iter().filter(|header| is_sent(header.name)) {
+            answer = answer.bytes_header(header.name, &header.value);
+        }
+        let is_due = |name: &str| is_sent(name) && exact.iter().all(|header| header.name != name);
+        for (name, value) in properties.headers().filter(|(name, _)| is_due(name)) {
             answer = answer.header(name, &header_text::to_send(value));
         }
         for (name, value) in self.overrides.iter() {
@@ -225,7 +233,7 @@ impl ResponseOptions {
         if !has_body {
             return answer;
         }
-        if !is_replaced("content-type") {
+        if is_due("content-type") {
             let content_type = head.content_type.as_ref().map_or(DEFAULT_CONTENT_TYPE, ContentType::as_str);
             answer = answer.header("content-type", content_type);
         }
@@ -233,7 +241,10 @@ impl ResponseOptions {
             answer = answer.header_of("content-range", range);
         }
         for (name, value) in user_metadata(&head.metadata) {
-            answer = answer.header(&format!("x-amz-meta-{name}"), &value);
+            let name = format!("x-amz-meta-{name}");
+            if is_due(&name) {
+                answer = answer.header(&name, &value);
+            }
         }
         if let Some(status) = &self.replication {
             answer = answer.header(REPLICATION_STATUS, status.header_for(head.version));

@@ -109,6 +109,7 @@ impl Transport for OwnBucket {
                 return Err(Error::refused(409, SOURCE_CHANGED, "the bucket or its catalog has just changed"));
             }
             let mut headers = Headers(head.headers().map(|(name, value)| (name.to_string(), value.into())).collect());
+            head.raw_headers().for_each(|(name, value)| headers.push_bytes(name, value));
             headers.push("content-length", length_bytes);
             Ok(client::Response { status: head.status(), headers, content })
         })

@@ -4,7 +4,7 @@ use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
 use lode_core::catalog::interface::{ListRequest, Request};
 use lode_core::cluster::locate::Collect;
 use lode_core::http::conditions::Conditions;
-use lode_core::object::{ContentType, Metadata, ObjectPath, Properties, Version};
+use lode_core::object::{ContentType, Metadata, MetadataError, ObjectPath, Properties, Version};
 use lode_core::routes::versions::{VersionResource, VersionsPage};
 
 use crate::http::server::Exchange;
@@ -76,6 +76,9 @@ fn new_version(exchange: &Exchange, path: ObjectPath) -> Result<NewVersion, Misu
     }
     let ascii = request::headers(exchange).map(|(name, value)| (name, value.as_bytes()));
     let metadata = metadata.with_properties(Properties::from_headers(ascii.chain(exchange.headers_beyond_ascii()))?);
+    if exchange.headers_beyond_ascii().any(|(name, _)| name == "content-type") {
+        return Err(MetadataError::ContentType.into());
+    }
     let content_type = exchange.header("content-type").map(str::parse::<ContentType>).transpose()?;
     let conditions = conditions_of_write(exchange)?;
     Ok(NewVersion { path, declared_bytes: exchange.body_bytes(), conditions, content_type, metadata })

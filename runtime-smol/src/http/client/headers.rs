@@ -2,8 +2,6 @@
 
 use std::ops::Range;
 
-use lode_core::s3::header_text;
-
 /// The headers of an answer, in their order, without those whose values are not ASCII.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AnswerHeaders {
@@ -37,16 +35,9 @@ impl AnswerHeaders {
         ascii.map(|(name, value)| (self.text(name), self.text(value)))
     }
 
-    /// All pairs, also those beyond ASCII: an object's `Content-Disposition` may have any text.
-    pub(crate) fn texts(&self) -> impl Iterator<Item = (String, String)> {
-        self.places
-            .iter()
-            .map(|(name, value)| (self.text(name).into(), header_text::of_bytes(self.bytes(value).into())))
-    }
-
-    /// Whether [`texts`](Self::texts) converts a value that is not UTF-8.
-    pub(crate) fn has_latin1(&self) -> bool {
-        self.places.iter().any(|(_, value)| str::from_utf8(self.bytes(value)).is_err())
+    /// All pairs, also those beyond ASCII: an object's `Content-Disposition` may have any bytes.
+    pub(crate) fn raw(&self) -> impl Iterator<Item = (&str, &[u8])> {
+        self.places.iter().map(|(name, value)| (self.text(name), self.bytes(value)))
     }
 
     fn text(&self, place: &Range<usize>) -> &str {

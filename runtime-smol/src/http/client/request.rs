@@ -22,7 +22,7 @@ pub struct Request<'a> {
     pub(super) method: Method,
     pub(super) target: &'a str,
     host: Option<&'a str>,
-    headers: Vec<(&'a str, &'a str)>,
+    headers: Vec<(&'a str, &'a [u8])>,
     pub(super) body: Option<&'a [u8]>,
     pub(super) head_limit: Option<Duration>,
     repeatable: bool,
@@ -60,7 +60,12 @@ impl<'a> Request<'a> {
     /// Adds a header. `Host`, `Connection` and the headers for the length of the body are refused, because the client
     /// sets them itself.
     #[must_use]
-    pub fn header(mut self, name: &'a str, value: &'a str) -> Self {
+    pub fn header(self, name: &'a str, value: &'a str) -> Self {
+        self.bytes_header(name, value.as_bytes())
+    }
+
+    /// Like [`header`](Self::header), for a value that need not be UTF-8.
+    pub(crate) fn bytes_header(mut self, name: &'a str, value: &'a [u8]) -> Self {
         self.headers.push((name, value));
         self
     }
@@ -122,18 +127,20 @@ impl<'a> Request<'a> {
         for part in [self.method.as_ref(), " ", scheme, authority, self.target, " HTTP/1.1\r\nhost: ", host, "\r\n"] {
             head.extend_from_slice(part.as_bytes());
         }
-        let login = proxy.and_then(|proxy| proxy.authorization.as_deref()).map(|value| ("proxy-authorization", value));
+        let login = proxy
+            .and_then(|proxy| proxy.authorization.as_deref())
+            .map(|value| ("proxy-authorization", value.as_bytes()));
         for (name, value) in self.headers.iter().copied().chain(login) {
             if !is_token(name.as_bytes()) || OWN_HEADERS.iter().any(|own| own.eq_ignore_ascii_case(name)) {
                 return Err(RequestError::HeaderName { name: name.to_owned() });
             }
             // The id of a root key need not be ASCII.
             let may_be_text = || self.has_any_text || name.eq_ignore_ascii_case("authorization");
-            if !(is_value(value.as_bytes()) || (may_be_text() && is_text_value(value))) {
+            if !(is_value(value) || (may_be_text() && is_text_value(value))) {
                 return Err(RequestError::HeaderValue { name: name.to_owned() });
             }
-            for part in [name, ": ", value, "\r\n"] {
-                head.extend_from_slice(part.as_bytes());
+            for part in [name.as_bytes(), b": ", value, b"\r\n"] {
+                head.extend_from_slice(part);
             }
         }
         match length {

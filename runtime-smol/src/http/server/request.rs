@@ -190,14 +190,12 @@ fn check_ascii(headers: &[httparse::Header<'_>]) -> Result<(), RequestError> {
 const PREFIXES_THAT_MATTER: [&str; 3] = ["x-lode-", "lode-", "if-"];
 
 /// Full names of further such headers.
-const HEADERS_THAT_MATTER: [&str; 13] = [
+const HEADERS_THAT_MATTER: [&str; 11] = [
     "connection",
     "content-digest",
-    "content-encoding",
     "content-length",
     "content-md5",
     "content-range",
-    "content-type",
     "digest",
     "expect",
     "host",

@@ -21,6 +21,8 @@ pub struct ResponseHead {
     status: StatusCode,
     /// The header lines, with names in lower case.
     lines: String,
+    /// Further lines, which are not UTF-8. They are encoded already.
+    raw_lines: Vec<u8>,
     close: bool,
     is_sent_as_ok: bool,
     refused: Option<HeadRefused>,
@@ -83,7 +85,15 @@ impl ResponseHead {
     /// Creates the head of an answer with this status and no headers.
     #[must_use]
     pub const fn new(status: StatusCode) -> Self {
-        Self { status, lines: String::new(), close: false, is_sent_as_ok: false, refused: None, error: None }
+        Self {
+            status,
+            lines: String::new(),
+            raw_lines: Vec::new(),
+            close: false,
+            is_sent_as_ok: false,
+            refused: None,
+            error: None,
+        }
     }
 
     /// Adds a header. Case does not matter in names. If a name is added twice, both headers are sent.
@@ -97,7 +107,22 @@ impl ResponseHead {
     /// characters, which are sent as UTF-8.
     #[must_use]
     pub fn text_header(mut self, name: &str, value: &str) -> Self {
-        self.add(name, |lines| lines.push_str(value), is_text_value);
+        self.add(name, |lines| lines.push_str(value), |value| is_text_value(value.as_bytes()));
+        self
+    }
+
+    /// Like [`ResponseHead::text_header`], for a value that is not UTF-8. The name must be in lower case.
+    pub(crate) fn raw_header(mut self, name: &str, value: &[u8]) -> Self {
+        let bad_value = || (!is_text_value(value)).then(|| HeadRefused::Value { name: name.to_owned() });
+        if let Some(refused) = check_name(name).err().or_else(bad_value) {
+            self.refused.get_or_insert(refused);
+            return self;
+        }
+        let mut spelled = String::new();
+        spelling::push_name(&mut spelled, name);
+        for part in [spelled.as_bytes(), b": ", value, b"\r\n"] {
+            self.raw_lines.extend_from_slice(part);
+        }
         self
     }
 
@@ -147,6 +172,7 @@ impl ResponseHead {
     /// Adds the headers of another head.
     pub(super) fn add_all(&mut self, other: Self) {
         self.lines.push_str(&other.lines);
+        self.raw_lines.extend(other.raw_lines);
         self.refused = self.refused.take().or(other.refused);
     }
 
@@ -230,8 +256,10 @@ impl ResponseHead {
             spelling::push_name(&mut head, name);
             head.extend([":", value, "\n"]);
         }
-        head.push_str("\r\n");
-        Ok(head.into_bytes())
+        let mut head = head.into_bytes();
+        head.extend_from_slice(&self.raw_lines);
+        head.extend_from_slice(b"\r\n");
+        Ok(head)
     }
 }
 

@@ -23,7 +23,7 @@ use crate::catalog::removal::Remover;
 use crate::catalog::versioning::{VersionRules, Versioning};
 use crate::object::etag::s3::S3ETag;
 use crate::object::event::Event;
-use crate::object::s3_properties::{ACL, TAGGING};
+use crate::object::s3_properties::{ACL, TAGGING, verbatim};
 use crate::object::{Key, Version};
 
 /// What a key had at some time.
@@ -242,6 +242,7 @@ fn looks_same(one: &VersionRecord, other: &VersionRecord) -> bool {
         && [tag(first), first.s3_tag()].contains(&tag(second))
         && first.metadata.iter().eq(second.metadata.iter())
         && ours.headers().eq(theirs.headers())
+        && verbatim(ours).eq(verbatim(theirs))
         && [TAGGING, ACL, crate::object::Properties::ENCRYPTION].iter().all(|name| ours.get(name) == theirs.get(name))
 }
 

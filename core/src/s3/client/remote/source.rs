@@ -8,6 +8,7 @@ use roxmltree::Node;
 
 use super::{At, Make, Remote, Role, URL_ENCODING};
 use crate::base::time::WallTime;
+use crate::catalog::Versioning;
 use crate::s3::client::document::{self, all, value};
 use crate::s3::client::listing::has_ambiguous_marker;
 use crate::s3::client::store::Call;
@@ -40,7 +41,7 @@ impl Store {
             if is_current_only {
                 source.check_full_access().await?;
             }
-            Ok::<_, Error>(source)
+            source.with_lost_versioning().await
         };
         match Box::pin(opened).await {
             Err(error) if error.is_denied() && is_current_only => {
@@ -54,6 +55,30 @@ impl Store {
 }
 
 impl Remote {
+    /// If a bucket's directory is renamed, MinIO loses its settings, but still serves its versions and enforces their locks. The first
+    /// page of its versions shows that. A volume finds it out by itself.
+    async fn with_lost_versioning(self) -> Result<Self, Error> {
+        if self.make != Make::Minio || self.versioning.is_some() {
+            return Ok(self);
+        }
+        let suspended = Self { versioning: Some(Versioning::Suspended), ..self.clone() };
+        let sample = match suspended.list("", None, usize::MAX, true).await {
+            Ok(page) => page.versions,
+            Err(error) if error.is_transient() => return Err(error),
+            // A bucket without versioning needs no permission to list versions.
+            Err(_) => return Ok(self),
+        };
+        if sample.iter().all(|version| version.id == "null" && !version.is_marker) {
+            return Ok(self);
+        }
+        self.check_versioning().await?;
+        let mut attributes = sample.iter().filter_map(|version| version.attributes.as_ref());
+        if attributes.any(|attributes| attributes.legal_hold || attributes.retention.is_some()) {
+            return Ok(Self { versioning: Some(Versioning::Enabled), has_locks: true, ..self });
+        }
+        Ok(suspended)
+    }
+
     /// Fails with a denial unless the access key may list and read versions, and read their tags and locks.
     async fn check_full_access(&self) -> Result<(), Error> {
         let page = self.list("", None, 10, false).await?;

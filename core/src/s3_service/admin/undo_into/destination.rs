@@ -9,7 +9,7 @@ use crate::catalog::history::{ContentsPage, PastKey};
 use crate::catalog::listing::{ListQuery, MAX_PAGE};
 use crate::catalog::{BucketSettings, Stored, VersionRecord, Versioning, outbox, query};
 use crate::object::event::Source;
-use crate::object::s3_properties::TAGGING;
+use crate::object::s3_properties::{TAGGING, verbatim};
 use crate::object::{Bucket, Key, Properties, Retention};
 use crate::redundancy::erasure::{Redundancy, Settings};
 use crate::s3::access::{BucketGuard, denied};
@@ -194,5 +194,6 @@ fn is_copy(copy: &Stored, original: &Stored) -> bool {
         && copy.content_type == original.content_type
         && copy.metadata.iter().eq(original.metadata.iter())
         && ours.headers().eq(theirs.headers())
+        && verbatim(ours).eq(verbatim(theirs))
         && [TAGGING, Properties::ENCRYPTION].iter().all(|name| ours.get(name) == theirs.get(name))
 }

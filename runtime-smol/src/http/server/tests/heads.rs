@@ -25,7 +25,7 @@ fn what_is_no_request_gets_its_status_and_a_sentence_and_the_connection_closes()
         ("GET / HTTP/1.1\r\nHost: h@i\r\n\r\n", 400),
         ("GET / HTTP/1.1\r\nHost: h\r\nX-Lode-Meta-Place: caf\u{e9}\r\n\r\n", 400),
         ("GET / HTTP/1.1\r\nHost: h\r\nif-match: \"\u{e9}\"\r\n\r\n", 400),
-        ("GET / HTTP/1.1\r\nHost: h\r\nContent-Type: text/caf\u{e9}\r\n\r\n", 400),
+        ("GET / HTTP/1.1\r\nHost: h\r\nRange: caf\u{e9}\r\n\r\n", 400),
         ("GET / HTTP/1.2\r\nHost: h\r\n\r\n", 505),
         ("PRI * HTTP/2.0\r\n\r\n", 505),
         ("FROB / HTTP/1.1\r\nHost: h\r\n\r\n", 501),
