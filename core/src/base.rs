@@ -7,6 +7,7 @@ pub mod certificate;
 pub mod checksum;
 pub(crate) mod code;
 pub(crate) mod decimal;
+pub mod duration;
 pub(crate) mod hex;
 pub mod id;
 pub(crate) mod json;

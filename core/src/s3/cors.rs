@@ -140,10 +140,14 @@ impl CorsRule {
                     "ExposeHeader \"{name}\" contains wildcard. We currently do not support wildcard for ExposeHeader."
                 )));
             }
-            if is_header_name(&name) { Ok(name) } else { Err(malformed()) }
+            if is_header_name(&name) {
+                return Ok(name);
+            }
+            Err(malformed().with_message("Each ExposeHeader must be the name of one header."))
         };
         let max_age = rule.word("MaxAgeSeconds")?;
-        let max_age = max_age.map(|text| text.parse::<u32>().map_err(|_| malformed())).transpose()?;
+        let max_age = max_age.map(|text| text.parse::<u32>()).transpose();
+        let max_age = max_age.map_err(|_| malformed().with_message("MaxAgeSeconds must be a whole number."))?;
         let read = Self {
             id,
             origins: texts("AllowedOrigin")
@@ -156,7 +160,12 @@ impl CorsRule {
             exposed: texts("ExposeHeader").map(exposed).collect::<Result<_, _>>()?,
             max_age_secs: max_age,
         };
-        if read.origins.is_empty() || read.methods.is_empty() { Err(malformed()) } else { Ok(read) }
+        if read.origins.is_empty() || read.methods.is_empty() {
+            return Err(
+                malformed().with_message("A CORS rule needs at least one allowed origin and one allowed method.")
+            );
+        }
+        Ok(read)
     }
 
     fn write(&self, rule: &mut Element<'_>) {
@@ -184,7 +193,7 @@ impl CorsRule {
 impl Pattern {
     fn read(element: &str, text: String) -> Result<Self, S3Error> {
         if text.is_empty() {
-            return Err(malformed());
+            return Err(malformed().with_message(alloc::format!("An {element} cannot be empty.")));
         }
         if text.matches('*').count() > 1 {
             let text = shortened(&text);

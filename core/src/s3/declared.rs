@@ -7,6 +7,7 @@ mod aws_json;
 mod connections;
 mod export;
 mod node;
+mod size;
 
 use alloc::borrow::ToOwned as _;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -21,9 +22,10 @@ pub use self::node::Mistake;
 use self::node::Node;
 use super::access::{BucketPolicy, IdentityPolicy};
 use super::call::BucketSetting;
-use super::timestamp::Length;
+use super::timestamp::Timestamp;
 use crate::auth::access_key::{Access, AccessKey, AccessKeyError, AnyKeyId, KeyId, MetricsScope, SecretKey};
 use crate::auth::identity::{Label, MAX_ATTACHED};
+use crate::base::duration;
 use crate::base::time::WallTime;
 use crate::catalog::target::Target;
 use crate::catalog::{BucketLock, SettingName, SettingValue, Versioning, outbox};
@@ -294,12 +296,12 @@ fn read_setting(bucket: &Bucket, name: &str, node: Node<'_>) -> Result<Option<St
             Ok(None)
         };
     }
-    let text = match setting {
-        _ if !node.json().starts_with('{') => node.document()?,
-        Some(BucketSetting::Lifecycle) => aws_json::LIFECYCLE.to_xml(node)?,
-        Some(BucketSetting::Cors) => aws_json::CORS.to_xml(node)?,
-        None if name == outbox::SETTING => aws_json::NOTIFICATION.to_xml(node)?,
-        Some(_) | None => node.document()?,
+    let node = if setting == Some(BucketSetting::Policy) { aws_json::unwrapped(node, "Policy") } else { node };
+    let shape =
+        if name == outbox::SETTING { Some(&aws_json::NOTIFICATION) } else { setting.and_then(aws_json::shape_of) };
+    let text = match shape {
+        Some(shape) => shape.to_xml(node)?,
+        None => node.document()?,
     };
     let read = match setting {
         Some(BucketSetting::Acl) => Ok(Some(text)),
@@ -307,9 +309,9 @@ fn read_setting(bucket: &Bucket, name: &str, node: Node<'_>) -> Result<Option<St
         None if name != "quota" => Ok(Some(text)),
         None if text == "none" => Ok(None),
         None => {
-            return size(&text)
+            return size::read(&text)
                 .map(|bytes| Some(bytes.to_string()))
-                .ok_or_else(|| node.mistake("write a quota like 10GiB, 500MB or none"));
+                .ok_or_else(|| node.mistake("write a quota like 1.5GiB, 500MB or none"));
         }
         Some(BucketSetting::Policy) => BucketPolicy::read_new(text.as_bytes(), bucket).map(|_| Some(packed(&text))),
         Some(BucketSetting::ObjectLock) => BucketLock::read(text.as_bytes()).map(|lock| Some(lock.to_xml())),
@@ -318,20 +320,6 @@ fn read_setting(bucket: &Bucket, name: &str, node: Node<'_>) -> Result<Option<St
         Some(other) => other.accept(text.as_bytes()),
     };
     read.map_err(|error| node.mistake_within(&error))
-}
-
-/// A number of bytes, with or without a unit.
-fn size(text: &str) -> Option<u64> {
-    let (number, unit) = text.split_at(text.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(text.len()));
-    let unit = unit.trim().to_ascii_lowercase();
-    let factor = match unit.trim_end_matches('b').as_bytes() {
-        [] => 1,
-        [prefix, rest @ ..] => {
-            let power = (1..).zip(b"kmgtp").find_map(|(power, known)| (known == prefix).then_some(power))?;
-            [(&b""[..], 1000_u64), (b"i", 1024)].into_iter().find(|(binary, _)| *binary == rest)?.1.pow(power)
-        }
-    };
-    number.parse::<u64>().ok()?.checked_mul(factor).filter(|bytes| i64::try_from(*bytes).is_ok())
 }
 
 fn read_user(node: Node<'_>, find: FindSecret<'_>) -> Result<DeclaredUser, Mistake> {
@@ -356,7 +344,8 @@ impl End {
     fn read(node: Node<'_>) -> Result<Self, Mistake> {
         let text = node.text()?;
         let time = date::read(&text).or_else(|| date::read(&format!("{text}T00:00:00Z")));
-        let lifetime = Length::read(&text).filter(|length| !length.is_zero() && *length <= MAX_LIFETIME);
+        let time = time.or_else(|| text.parse().ok().map(|Timestamp(time)| time));
+        let lifetime = duration::parse(&text).ok().filter(|length| !length.is_zero() && *length <= MAX_LIFETIME);
         let end = time.map(Self::At).or(lifetime.map(Self::After));
         end.ok_or_else(|| {
             node.mistake("write a time like 2027-01-31T00:00:00Z, a date like 2028-01-01, or a lifetime like 90d")

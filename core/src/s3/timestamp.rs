@@ -7,6 +7,7 @@ use core::str::FromStr;
 use core::time::Duration;
 
 use super::time::{XmlTime, read_stamp};
+use crate::base::duration;
 use crate::base::time::WallTime;
 use crate::http::conditions::date::number;
 
@@ -65,10 +66,14 @@ pub struct Length(pub Duration);
 const UNITS: [(u64, char); 4] = [(86_400, 'd'), (3600, 'h'), (60, 'm'), (1, 's')];
 
 impl Length {
-    /// The reverse of `to_string`.
-    pub(crate) fn read(text: &str) -> Option<Duration> {
-        let seconds = |(unit, letter): (u64, char)| text.strip_suffix(letter)?.parse::<u64>().ok()?.checked_mul(unit);
-        UNITS.into_iter().find_map(seconds).or((text == "off").then_some(0)).map(Duration::from_secs)
+    /// Parses whole seconds in any units, or `off` for zero.
+    #[must_use]
+    pub fn read(text: &str) -> Option<Duration> {
+        if text == "off" {
+            return Some(Duration::ZERO);
+        }
+        // `1M` would be a month, and a slip for `1m` could not be taken back for that long.
+        duration::parse(text).ok().filter(|length| length.subsec_nanos() == 0 && !text.contains('M'))
     }
 }
 

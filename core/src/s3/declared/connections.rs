@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use serde_json::{Map, Value};
 
 use super::node::{Mistake, Node, Object};
-use super::{FindSecret, secret_text};
+use super::{FindSecret, secret_text, size};
 use crate::catalog::replica::Replica;
 use crate::catalog::target::Target;
 use crate::object::Bucket;
@@ -19,6 +19,8 @@ enum Kind {
     Secret,
     Flag,
     Number,
+    /// A number of bytes, with or without a unit.
+    Size,
 }
 
 /// The URL of a broker contains its password.
@@ -50,9 +52,9 @@ const REPLICATION_FIELDS: &[(&str, Kind)] = &[
     ("removes_versions", Kind::Flag),
     ("allows_unencrypted", Kind::Flag),
     ("allows_unlocked", Kind::Flag),
-    ("rate", Kind::Number),
+    ("rate", Kind::Size),
     ("queue_limit", Kind::Number),
-    ("part_bytes", Kind::Number),
+    ("part_bytes", Kind::Size),
 ];
 
 /// A replication rule as a file has it. There is no `Debug`, because it has secrets.
@@ -101,6 +103,9 @@ fn read_fields<'t>(
             Kind::Secret => secret_text(member, find)?.into(),
             Kind::Flag => member.flag()?.into(),
             Kind::Number => member.parsed::<u64>()?.into(),
+            Kind::Size => size::read(&member.document()?)
+                .ok_or_else(|| member.mistake("write a size like 4096 or 1.5MiB"))?
+                .into(),
         };
         settings.insert((*name).into(), value);
     }

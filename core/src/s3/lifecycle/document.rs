@@ -12,6 +12,7 @@ use crate::base::time::WallTime;
 use crate::http::conditions::date;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::time::XmlTime;
+use crate::s3::timestamp::Timestamp;
 use crate::s3::xml::read::{Received, document};
 use crate::s3::xml::{Element, NAMESPACE};
 
@@ -42,7 +43,12 @@ impl Lifecycle {
                 let message = format!("There are {count} rules. A bucket can have at most {MAX_RULES}.");
                 return Err(S3Error::new(ErrorCode::InvalidRequest).with_message(message));
             }
-            let mut rules = root.children().map(Rule::read).collect::<Result<Vec<_>, _>>()?;
+            let mut rules = Vec::with_capacity(count);
+            for (number, rule) in (1..).zip(root.children()) {
+                rules.push(
+                    Rule::read(rule).map_err(|error| if count == 1 { error } else { in_rule(error, number, rule) })?,
+                );
+            }
             name(&mut rules)?;
             Ok(Self(rules))
         })
@@ -57,6 +63,13 @@ impl Lifecycle {
             }
         })
     }
+}
+
+/// Adds to an error's message which of several rules it is about.
+fn in_rule(error: S3Error, number: usize, rule: Received<'_, '_>) -> S3Error {
+    let id = rule.word("ID").ok().flatten().map(|id| format!(", with the ID {id:.80}")).unwrap_or_default();
+    let message = format!("Rule {number}{id}: {}", error.message());
+    error.with_message(message)
 }
 
 /// Gives an ID to each rule that has none, and checks that no two are the same.
@@ -248,6 +261,8 @@ pub(super) fn number(element: Received<'_, '_>, name: &'static str) -> Result<Op
 fn midnight(element: Received<'_, '_>) -> Result<Option<WallTime>, S3Error> {
     let Some(text) = element.word("Date")? else { return Ok(None) };
     let date = ["", "Z", "T00:00:00Z"].into_iter().find_map(|rest| date::read(&format!("{text}{rest}")));
+    // Python writes a space before the time.
+    let date = date.or_else(|| text.parse().ok().map(|Timestamp(time)| time));
     let date = date.ok_or_else(|| malformed("A Date must be written as 2026-12-20T00:00:00Z."))?;
     if date.as_millis().is_multiple_of(DAY_MILLIS) {
         return Ok(Some(date));

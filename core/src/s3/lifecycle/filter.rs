@@ -29,11 +29,17 @@ pub(super) struct Filter {
 impl Filter {
     /// Reads the filter of a rule.
     pub(super) fn read(rule: Received<'_, '_>) -> Result<Self, S3Error> {
-        match (rule.one("Filter")?, rule.one("Prefix")?) {
-            (Some(filter), None) => Self::read_new(filter),
-            (None, Some(old)) => Ok(Self { is_old: true, prefix: Some(prefix(old)?), ..Self::all() }),
-            (None, None) => Err(malformed("A rule needs a Filter. An empty one is for all objects.")),
-            (Some(_), Some(_)) => Err(malformed("A rule cannot have both a Filter and a Prefix.")),
+        let old_prefix = rule.one("Prefix")?.map(prefix).transpose()?;
+        // `mc` exports a rule for the whole bucket with neither a Filter nor a Prefix.
+        let Some(filter) = rule.one("Filter")? else {
+            return Ok(Self { is_old: old_prefix.is_some(), prefix: old_prefix, ..Self::all() });
+        };
+        let filter = Self::read_new(filter)?;
+        // MinIO's clients add a Filter to a rule that has a Prefix. Both must hold.
+        match old_prefix.filter(|old| !old.is_empty()) {
+            None => Ok(filter),
+            Some(old) if filter.prefix().is_empty() => Ok(Self { prefix: Some(old), ..filter }),
+            Some(_) => Err(malformed("A rule has two prefixes. Keep only the one in its Filter.")),
         }
     }
 
@@ -43,16 +49,14 @@ impl Filter {
 
     fn read_new(filter: Received<'_, '_>) -> Result<Self, S3Error> {
         refuse_others(filter, &["And", "Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan"])?;
-        if filter.children().count() > 1 {
+        // MinIO writes an empty Prefix beside a size.
+        let is_condition = |child: &Received<'_, '_>| child.name() != "Prefix" || !child.text().is_empty();
+        if filter.children().filter(is_condition).count() > 1 {
             return Err(malformed("A Filter can have only one condition. Combine several in an And element."));
         }
         let conditions = filter.one("And")?.unwrap_or(filter);
         refuse_others(conditions, &["Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan"])?;
-        let pair = |tag: Received<'_, '_>| {
-            let text = |name| Ok::<_, S3Error>(tag.one(name)?.ok_or(ErrorCode::MalformedXML)?.text());
-            Ok((text("Key")?, text("Value")?))
-        };
-        let tags = conditions.all("Tag").map(pair).collect::<Result<Vec<_>, S3Error>>()?;
+        let tags = conditions.all("Tag").map(tag).collect::<Result<Vec<_>, S3Error>>()?;
         let filter = Self {
             is_old: false,
             prefix: conditions.one("Prefix")?.map(prefix).transpose()?,
@@ -125,6 +129,17 @@ impl Filter {
                     && tags.is_none_or(has_tags)
             })
     }
+}
+
+/// The name and the value of a wanted tag. MinIO's clients leave an empty value out.
+fn tag(element: Received<'_, '_>) -> Result<(String, String), S3Error> {
+    let name = element.one("Key")?.ok_or_else(|| malformed("A Tag needs a Key."))?.text();
+    if let Some(value) = element.one("Value")? {
+        return Ok((name, value.text()));
+    }
+    // Another element is probably a misspelled value.
+    refuse_others(element, &["Key"])?;
+    Ok((name, String::new()))
 }
 
 fn prefix(element: Received<'_, '_>) -> Result<String, S3Error> {

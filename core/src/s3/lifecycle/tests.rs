@@ -58,14 +58,22 @@ fn what_s3_refuses_is_refused() {
         (format!("<Rule>{REST}<Else/></Rule>"), ErrorCode::MalformedXML),
         (format!("<Rule>{REST}</Rule><Rules/>"), ErrorCode::MalformedXML),
         (format!("<Rule>{REST}</Rule>").replace("Enabled", "enabled"), ErrorCode::MalformedXML),
-        (format!("<Rule>{REST}</Rule>").replace("<Filter/>", ""), ErrorCode::MalformedXML),
+        (format!("<Rule>{REST}</Rule>").replace("<Filter/>", "<Filters/>"), ErrorCode::MalformedXML),
     ] {
         assert_eq!(read(&rules), Err(code), "{}", rules.get(..200).unwrap_or(&rules));
     }
     assert!(read(&many(1000)).is_ok() && read(&with_id(&long[1..])).is_ok());
     for (content, code) in [
         ("<Filter/>", ErrorCode::InvalidRequest),
-        ("<Filter/><Prefix/><Expiration><Days>1</Days></Expiration>", ErrorCode::MalformedXML),
+        (
+            "<Filter><Prefix>a</Prefix></Filter><Prefix>b</Prefix><Expiration><Days>1</Days></Expiration>",
+            ErrorCode::MalformedXML,
+        ),
+        ("<Filter><Tag/></Filter><Expiration><Days>1</Days></Expiration>", ErrorCode::MalformedXML),
+        (
+            "<Filter><Tag><Key>a</Key><Val>b</Val></Tag></Filter><Expiration><Days>1</Days></Expiration>",
+            ErrorCode::MalformedXML,
+        ),
         ("<Filter/><Expiration/>", ErrorCode::MalformedXML),
         ("<Filter/><Expiration><Days>0</Days></Expiration>", ErrorCode::InvalidArgument),
         ("<Filter/><Expiration><Days>-1</Days></Expiration>", ErrorCode::InvalidArgument),
@@ -140,6 +148,22 @@ fn a_document_is_returned_in_the_form_in_which_it_was_sent() {
         let rule = format!("<Rule><ID>a</ID>{content}{expiration}</Rule>");
         let written = read(&rule).unwrap().to_xml();
         assert!(written.contains(&rule), "{written}");
+    }
+}
+
+#[test]
+fn the_filters_of_minio_and_its_clients_select_the_same_objects() {
+    let with = |filter: &str| rule(&format!("{filter}<Expiration><Days>1</Days></Expiration>")).unwrap();
+    let size = "<ObjectSizeLessThan>9</ObjectSizeLessThan>";
+    for (written, same) in [
+        ("", "<Filter/>"),
+        ("<Filter><Tag><Key>a</Key></Tag></Filter>", "<Filter><Tag><Key>a</Key><Value/></Tag></Filter>"),
+        ("<Filter><Prefix/></Filter><Prefix>a</Prefix>", "<Filter><Prefix>a</Prefix></Filter>"),
+        ("<Filter><Prefix>a</Prefix></Filter><Prefix/>", "<Filter><Prefix>a</Prefix></Filter>"),
+        ("<Filter>SIZE</Filter><Prefix>a</Prefix>", "<Filter><And><Prefix>a</Prefix>SIZE</And></Filter>"),
+        ("<Filter><Prefix/>SIZE</Filter>", "<Filter><And><Prefix/>SIZE</And></Filter>"),
+    ] {
+        assert_eq!(with(&written.replace("SIZE", size)), with(&same.replace("SIZE", size)), "{written}");
     }
 }
 
@@ -291,4 +315,7 @@ fn errors_say_what_to_do() {
     let text = "<LifecycleConfiguration><Rule><Filter/><Status>Enabled</Status></Rule></LifecycleConfiguration>";
     let error = Lifecycle::read(text.as_bytes()).unwrap_err();
     assert!(error.to_string().contains("At least one action"), "{error}");
+    let text = text.replace("<Rule>", &format!("<Rule>{REST}</Rule><Rule><ID>logs</ID>"));
+    let error = Lifecycle::read(text.as_bytes()).unwrap_err();
+    assert!(error.message().starts_with("Rule 2, with the ID logs: At least one action"), "{error}");
 }

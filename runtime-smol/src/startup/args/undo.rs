@@ -9,7 +9,6 @@ use lode_core::object::Bucket;
 use lode_core::s3::timestamp::Length;
 
 use super::team::Common;
-use crate::startup::duration::HumanDuration;
 use crate::startup::exit::EXIT_STATUS_HELP;
 use crate::startup::local_time;
 use crate::startup::name::for_people;
@@ -153,10 +152,7 @@ pub(crate) struct DefaultUndoArgs {
 
 /// The length of a window. Zero is off.
 pub(super) fn window(text: &str) -> Result<Duration, String> {
-    let length =
-        if text == "off" { Some(Duration::ZERO) } else { text.parse().ok().map(|HumanDuration(length)| length) };
-    // `1M` would be a month, and a slip for `1m` could not be taken back for that long.
-    let length = length.filter(|length| length.subsec_nanos() == 0 && !text.contains('M') && *length <= MAX_WINDOW);
+    let length = Length::read(text).filter(|length| *length <= MAX_WINDOW);
     length.ok_or_else(|| format!("write a length from 1s to {}, such as 7d or 12h, or off", Length(MAX_WINDOW)))
 }
 
