@@ -9,6 +9,7 @@ use core::cmp::Reverse;
 
 use super::answer::Document;
 use super::encryption::with_encryption_headers;
+use super::sources::gone_or;
 use super::uploads::Layout;
 use super::{Context, Permit, Reply, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
@@ -22,7 +23,7 @@ use crate::object::{Bucket, Key, Metadata, ObjectPath, Properties, Version};
 use crate::s3::answer::{self as documents, ListedPart, ObjectPartsPage};
 use crate::s3::body_check::BodySums;
 use crate::s3::call::{CopySource, PartNumber, UploadId};
-use crate::s3::checksum::{ChecksumAlgorithm, S3Checksum};
+use crate::s3::checksum::{ChecksumAlgorithm, ObjectChecksum, S3Checksum};
 use crate::s3::conditions::{source_conditions, source_refusal};
 use crate::s3::encryption::CustomerKey;
 use crate::s3::encryption::kept::{has_encryption_of_part, with_encryption_of_part};
@@ -205,8 +206,9 @@ impl Service {
         let (first, length_bytes) = source.extent(size_bytes)?;
         self.check_quota(bucket, Some(length_bytes)).await?;
         let id = self.id_of_source(source, &from).await;
-        let copied =
-            |etag, sum| Document::from(documents::copied(true, &etag, self.host.time_of_day(), sum)).copied_from(id);
+        let copied = |etag, sum: Option<ObjectChecksum>| {
+            Document::from(documents::copied(true, &etag, self.host.time_of_day(), sum.as_ref())).copied_from(id)
+        };
         // A large part without encryption need not move any bytes: its manifest can refer to the source's data. For that, a source
         // that is a single blob is first turned into a manifest and a part of its own.
         let can_refer = length_bytes > self.config.max_copied_bytes && opened.is_none() && encrypting.is_none();
@@ -214,10 +216,14 @@ impl Service {
         let from = if can_refer { self.share(&source.path, from).await? } else { from };
         let manifest = self.manifest(&source.path, &from).await?;
         if can_refer && let Some(manifest) = &manifest {
+            let sum = match chosen {
+                Some(algorithm) => Some(self.checksum_of_range(manifest, first, length_bytes, algorithm).await?),
+                None => None,
+            };
             let manifest = manifest.of_copy_listing(part, (first, length_bytes), self.max_listed_uploads());
             let manifest = manifest.map_err(|_| answer::unexpected())?;
-            let etag = self.refer_from_part(to, bucket, &manifest).await?;
-            return Ok(copied(etag, None));
+            let etag = self.refer_from_part(to, bucket, &manifest, sum.as_ref()).await?;
+            return Ok(copied(etag, sum));
         }
         let algorithm = kept::checksum(from.metadata.properties()).map(|sum| sum.checksum.algorithm());
         let algorithms = [ChecksumAlgorithm::Md5].into_iter().chain(chosen.or(algorithm)).collect();
@@ -243,16 +249,35 @@ impl Service {
         let etag = sums.as_ref().and_then(BodySums::etag).unwrap_or(S3ETag::Checksum(checksum));
         let sum = sums.and_then(|sums| sums.object_checksum());
         let headers = encrypting.map(|encrypting| encrypting.headers.clone()).unwrap_or_default();
-        Ok(copied(etag, sum.as_ref()).encrypted(headers))
+        Ok(copied(etag, sum).encrypted(headers))
+    }
+
+    /// Reads a range of an object, for the checksum of a part that only refers to it.
+    async fn checksum_of_range(
+        &self,
+        manifest: &Manifest,
+        first: u64,
+        length_bytes: u64,
+        algorithm: ChecksumAlgorithm,
+    ) -> Result<ObjectChecksum, S3Error> {
+        let sources = manifest.ranges(first, length_bytes).map(Source::from).collect();
+        let checksum = self.host.checksum(sources, algorithm).await.map_err(|refusal| gone_or(&refusal))?;
+        Ok(ObjectChecksum { checksum, parts: None })
     }
 
     /// Stores a part that refers to the extents of other uploads. Returns its entity tag.
-    async fn refer_from_part(&self, to: ObjectPath, bucket: &Bucket, manifest: &Manifest) -> Result<S3ETag, S3Error> {
+    async fn refer_from_part(
+        &self,
+        to: ObjectPath,
+        bucket: &Bucket,
+        manifest: &Manifest,
+        checksum: Option<&ObjectChecksum>,
+    ) -> Result<S3ETag, S3Error> {
         let text = manifest.to_string().into_bytes();
         let etag = manifest.tag_of_part();
         let extents = manifest.described(text.len() as u64).map_err(|_| answer::unexpected())?;
         let mut properties =
-            kept::of_body(Some(&etag), None)?.with_pieces(&extents).map_err(|_| answer::unexpected())?;
+            kept::of_body(Some(&etag), checksum)?.with_pieces(&extents).map_err(|_| answer::unexpected())?;
         let new = new_part(to, bucket, text.len() as u64);
         properties.extend(new.metadata.properties()).map_err(|_| answer::unexpected())?;
         let new = NewVersion { metadata: new.metadata.with_properties(properties), ..new };
