@@ -42,6 +42,8 @@ impl Sink {
             }
             // A symbolic link stays: the file that it points to is replaced.
             Ok(_) => PartFile::open(&fs::canonicalize(path).map_err(failed)?).map(Self::Part),
+            // The part file would get a shortened name, so the download would fail only at its end.
+            Err(error) if error.kind() == io::ErrorKind::InvalidFilename => Err(failed(error)),
             Err(_) => PartFile::open(path).map(Self::Part),
         }
     }
@@ -158,6 +160,18 @@ mod tests {
         }
         assert_eq!(fs::read_dir(&folder).unwrap().count(), 3);
         assert_ne!(part_path(Path::new(&"c".repeat(254))), part_path(Path::new(&"c".repeat(255))));
+    }
+
+    #[test]
+    fn no_part_is_left_of_a_file_that_cannot_get_its_name() {
+        let folder = tempfile::tempdir().unwrap();
+        assert!(Sink::open(Some(&folder.path().join("a".repeat(256)))).is_err());
+        let path = folder.path().join("object");
+        let mut sink = Sink::open(Some(&path)).unwrap();
+        sink.write(b"new").unwrap();
+        fs::create_dir(&path).unwrap();
+        assert!(sink.finish().is_err());
+        assert_eq!(fs::read_dir(&folder).unwrap().count(), 1);
     }
 
     #[test]

@@ -7,7 +7,7 @@
 
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{self, Read as _, Seek as _, Write as _};
+use std::io::{self, ErrorKind, Read as _, Seek as _, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
@@ -77,14 +77,20 @@ impl PartFile {
         }
     }
 
-    /// Gives the complete file its final name.
+    /// Gives the complete file its final name. If no file can have that name, it is deleted, because no later run could use it.
     pub(super) fn finish(self) -> Result<(), Failure> {
         self.copy_owner_and_mode();
         // After a power failure, the old file must not have been replaced by one whose content never reached the disk.
         if self.destination.exists() {
             self.file.sync_all().map_err(|error| self.failed("write", error))?;
         }
-        fs::rename(&self.path, &self.destination).map_err(|error| self.failed("write", error))
+        let Err(error) = fs::rename(&self.path, &self.destination) else { return Ok(()) };
+        let path = self.destination.clone();
+        // A directory appears here if another object's key begins with this one's.
+        if [ErrorKind::IsADirectory, ErrorKind::InvalidFilename, ErrorKind::InvalidInput].contains(&error.kind()) {
+            self.remove();
+        }
+        Err(Failure::Local { action: "write", path, error })
     }
 
     pub(super) const fn is_empty(&self) -> bool {
