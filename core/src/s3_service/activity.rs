@@ -6,6 +6,7 @@
 
 mod durations;
 mod filter;
+mod harmless;
 mod record;
 mod sharing;
 mod tally;

@@ -63,6 +63,9 @@ pub(super) fn report(engine: &Engine<Node>, interface: Interface, audience: Audi
     record.method = answered.method.map(|method| method.to_string()).unwrap_or_default();
     record.key = subject.and_then(|subject| subject.key.as_ref()).map(ToString::to_string);
     record.key = record.key.or_else(|| operation?.key.clone());
+    if let Some(noted) = noted {
+        record.note_head(noted.query(), noted.headers());
+    }
     let broken_off = answered.broken_off.as_ref().map(|_| "incomplete");
     record.error = answered.error.map(|error| &*error.code).or(late_error).or(broken_off).map(String::from);
     record.reason = answered.error.map(|error| &*error.message).or(answered.broken_off.as_deref()).map(String::from);

@@ -1,5 +1,7 @@
-//! What a trace shows about one request. It has no headers and no query, so it can contain no signature, token or secret key.
+//! What a trace shows about one request. Of the query and the headers it has only [harmless] parts, so it can contain
+//! no signature, token or secret key.
 
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -7,7 +9,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::Finished;
+use super::{Finished, harmless};
 use crate::base::time::WallTime;
 use crate::s3::timestamp::Timestamp;
 
@@ -34,6 +36,12 @@ pub struct RequestRecord {
     pub operation: String,
     pub bucket: Option<String>,
     pub key: Option<String>,
+    /// The query's harmless parameters, as they were sent.
+    #[serde(default)]
+    pub query: String,
+    /// The harmless headers.
+    #[serde(default)]
+    pub headers: BTreeMap<String, String>,
     pub user: String,
     pub access_key: Option<String>,
     pub from: IpAddr,
@@ -76,6 +84,8 @@ impl RequestRecord {
             operation: request.operation.into(),
             bucket: request.bucket.map(String::from),
             key: None,
+            query: String::new(),
+            headers: BTreeMap::new(),
             user: request.user.into(),
             access_key: request.access_key.map(String::from),
             from: request.address,
@@ -87,6 +97,12 @@ impl RequestRecord {
             ms: Self::milliseconds(request.took),
             waited: Waited::default(),
         }
+    }
+
+    /// Adds those parts of the request's query and headers that cannot be secret.
+    pub fn note_head<'a>(&mut self, query: &[u8], headers: impl Iterator<Item = (&'a str, &'a str)>) {
+        self.query = harmless::query(&String::from_utf8_lossy(query));
+        self.headers = harmless::headers(headers);
     }
 
     /// A duration as records have it: in milliseconds, with three decimals.

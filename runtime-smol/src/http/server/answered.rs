@@ -5,12 +5,13 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use http_types::{Method, StatusCode};
+use http_types::{Method, Request, StatusCode};
 use lode_core::auth::access_key::AccessKey;
 use lode_core::object::{Bucket, Key};
 use lode_core::s3::proxy::Forwarded;
 
 use super::interrupt::Cause;
+use super::request::RequestHead;
 use super::target::Target;
 use crate::base::waits::Waits;
 use crate::http::body::BodyError;
@@ -43,6 +44,10 @@ pub struct Answered<'a> {
 /// What a handler notes about a request, for the audit log, metrics and fair shares. Each can be noted once.
 #[derive(Debug, Default)]
 pub(crate) struct Noted {
+    /// The request's headers, for a trace.
+    headers: Option<Arc<Request>>,
+    /// The request's query, for a trace. It may contain secrets.
+    query: Option<Box<[u8]>>,
     forwarded: OnceLock<Box<Forwarded>>,
     label: OnceLock<Cow<'static, str>>,
     login: OnceLock<Login>,
@@ -108,6 +113,20 @@ pub(crate) struct NamedObject {
 }
 
 impl Noted {
+    pub(super) fn for_request(head: &RequestHead) -> Self {
+        Self { headers: Some(Arc::clone(&head.request)), query: head.target.query().map(Box::from), ..Self::default() }
+    }
+
+    /// The names and values of the request's headers. They may contain secrets.
+    pub(crate) fn headers(&self) -> impl Iterator<Item = (&str, &str)> {
+        let headers = self.headers.iter().flat_map(|request| request.iter());
+        headers.map(|(name, values)| (name.as_str(), values.last().as_str()))
+    }
+
+    pub(crate) fn query(&self) -> &[u8] {
+        self.query.as_deref().unwrap_or_default()
+    }
+
     /// Notes the name of the operation for metrics. There must be few different ones.
     pub(crate) fn note_label(&self, label: impl Into<Cow<'static, str>>) {
         self.label.get_or_init(|| label.into());

@@ -42,6 +42,8 @@ pub(super) struct Turn {
     pub(super) is_head: bool,
     /// Why the request's body could not be read, if reading failed.
     pub(super) trouble: Option<Refusal>,
+    /// The rest of the body is not waited for, because it is malformed or too slow, or the server is stopping.
+    pub(super) is_body_abandoned: bool,
     /// The client waits for `100 Continue`, which was not sent yet.
     pub(super) expects_continue: bool,
     pub(super) method: Option<Method>,
@@ -73,6 +75,7 @@ impl Turn {
             is_old_client: false,
             is_head: false,
             trouble: None,
+            is_body_abandoned: false,
             expects_continue: false,
             method: None,
             began: Instant::now(),
@@ -97,6 +100,7 @@ impl Turn {
             is_head: head.request.method() == Method::Head,
             expects_continue: head.expects_continue,
             method: Some(head.request.method()),
+            noted: Noted::for_request(head),
             announced_bytes: head.framing.length_bytes().unwrap_or(0),
             ..Self::none()
         }
@@ -147,6 +151,11 @@ impl Turn {
             self.pace.note(count, waited, limits)?;
         }
         Ok(count)
+    }
+
+    /// Counts bytes of the body that are discarded. Returns whether they arrive fast enough.
+    pub(super) fn keeps_pace(&mut self, count: usize, waited: Duration, limits: &Limits) -> bool {
+        self.body.is_complete() || self.pace.note(count, waited, limits).is_ok()
     }
 }
 

@@ -22,7 +22,7 @@ const S3_TRACE: u8 = 4;
 const UNITS: [(&str, f64); 7] =
     [("ns", 1e-9), ("us", 1e-6), ("µs", 1e-6), ("ms", 1e-3), ("s", 1.0), ("m", 60.0), ("h", 3600.0)];
 
-type Headers<'a> = BTreeMap<&'static str, [&'a str; 1]>;
+type Headers<'a> = BTreeMap<&'a str, [&'a str; 1]>;
 
 #[derive(Serialize)]
 struct TraceInfo<'a> {
@@ -51,6 +51,7 @@ struct RequestInfo<'a> {
     proto: &'static str,
     method: &'a str,
     path: &'a str,
+    rawquery: String,
     headers: Headers<'a>,
     client: String,
 }
@@ -97,7 +98,7 @@ fn go_duration(mut text: &str) -> Option<Duration> {
     Duration::try_from_secs_f64(seconds).ok()
 }
 
-/// The record in MinIO's format. Lode keeps no headers, so those here are made from the record. `mc admin trace -v` shows them.
+/// The record in MinIO's format. Some headers are made from the record's other fields. `mc admin trace -v` shows them.
 pub(super) fn describe(record: &RequestRecord) -> Value {
     let took = record.took();
     let nanoseconds = u64::try_from(took.as_nanos()).unwrap_or(u64::MAX);
@@ -114,12 +115,18 @@ pub(super) fn describe(record: &RequestRecord) -> Value {
     let reason = record.reason.as_deref().map(printable);
     let response_headers =
         [("X-Amz-Request-Id", &record.request), ("X-Minio-Error-Code", &record.error), ("X-Minio-Error-Desc", &reason)];
+    let sent_headers: BTreeMap<_, _> =
+        record.headers.iter().map(|(name, value)| (name.as_str(), printable(value))).collect();
+    let mut headers: Headers<'_> = sent_headers.iter().map(|(name, value)| (*name, [value.as_str()])).collect();
+    headers.insert("Host", [record.server.as_str()]);
+    headers.insert("X-Lode-User", [user.as_str()]);
     let request = RequestInfo {
         time: &began,
         proto: "HTTP/1.1",
         method: &record.method,
         path: &path,
-        headers: [("Host", [record.server.as_str()]), ("X-Lode-User", [user.as_str()])].into(),
+        rawquery: printable(&record.query),
+        headers,
         client: record.from.to_string(),
     };
     let response = ResponseInfo {
