@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
-use futures::{AsyncReadExt as _, AsyncWriteExt as _};
+use futures::{AsyncReadExt as _, AsyncWriteExt as _, FutureExt as _};
 use http_types::StatusCode;
 use lode_core::cluster::cluster_key::handshake::{Channel, Visitor};
 
@@ -33,6 +33,9 @@ use crate::http::stream::Stream;
 /// After moving this many bytes without a pause, the task yields. Otherwise, a socket that is always ready would never
 /// release the thread.
 const BYTES_IN_A_ROW_MAX: usize = 256 * 1024;
+
+/// How many bytes are discarded at a time.
+const SCRATCH_BYTES: usize = 16 * 1024;
 
 /// Asks the client for the body.
 const CONTINUE: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
@@ -174,7 +177,13 @@ impl Connection {
         let result = result.and_then(|count| self.turn.note_received(count, waited, &self.limits));
         match &result {
             Ok(count) => self.bytes_in_a_row += count,
-            Err(error) => self.turn.trouble = Some(Refusal::from(error)),
+            Err(error) => {
+                self.turn.trouble = Some(Refusal::from(error));
+                // In these cases the server has refused a body that is still coming.
+                let is_refused =
+                    matches!(error, BodyError::TooLarge { .. } | BodyError::Displaced | BodyError::Revoked);
+                self.turn.is_body_abandoned = !is_refused;
+            }
         }
         result
     }
@@ -351,17 +360,27 @@ impl Connection {
         }
     }
 
-    /// Reads and discards the rest of the request's body. Returns whether the connection is ready for the next request.
+    /// Reads and discards the rest of the request's body, which may take as long as if a handler read it. Returns whether the
+    /// connection is ready for the next request.
     pub(super) async fn drain(&mut self) -> bool {
         if self.turn.body.is_complete() {
             return true;
         }
-        let end = Instant::now() + self.limits.linger;
-        let mut scratch = vec![0; 16 * 1024];
+        let mut scratch = vec![0; SCRATCH_BYTES];
         while !self.turn.body.is_complete() {
+            self.pause_if_due().await;
+            let since = Instant::now();
             let read = self.turn.body.read(&mut self.stream, &mut self.buffer, &mut scratch);
-            if !matches!(self.deadline.until(end, read).await, Ok(Ok(_))) {
-                return false;
+            let shutdown = self.shutdown.requested().map(|()| None);
+            let read = smol::future::or(shutdown, read.map(Result::ok));
+            match self.deadline.within(self.limits.body_stall, read).await {
+                Ok(Some(count)) if self.turn.keeps_pace(count, since.elapsed(), &self.limits) => {
+                    self.bytes_in_a_row += count
+                }
+                Ok(_) | Err(Elapsed) => {
+                    self.turn.is_body_abandoned = true;
+                    return false;
+                }
             }
         }
         true
@@ -370,11 +389,17 @@ impl Connection {
     /// Closes the connection in a way that lets the client read the answer. Closing a socket with unread bytes resets
     /// the connection, and a reset discards what the client has not read yet.
     pub(super) async fn close(&mut self) {
-        let end = Instant::now() + self.limits.linger;
-        if !matches!(self.deadline.until(end, self.stream.close()).await, Ok(Ok(()))) {
+        if !matches!(self.deadline.within(self.limits.linger, self.stream.close()).await, Ok(Ok(()))) {
             return;
         }
-        let mut scratch = vec![0; 16 * 1024];
+        // Many clients read the answer only after they have sent the whole body, however long that takes. That includes
+        // those that ask for `100 Continue`, and on a slow link give up waiting for it.
+        if !self.turn.is_body_abandoned {
+            // Boxed, because few connections need its memory.
+            Box::pin(self.drain()).await;
+        }
+        let end = Instant::now() + self.limits.linger;
+        let mut scratch = vec![0; SCRATCH_BYTES];
         while let Ok(Ok(count @ 1..)) = self.deadline.until(end, self.stream.read(&mut scratch)).await {
             self.bytes_in_a_row += count;
             self.pause_if_due().await;

@@ -35,8 +35,8 @@ pub struct Limits {
     /// that the connection can be reused. Default 64 KiB. If more is left, the connection closes after the answer.
     pub drain_bytes_max: u64,
     /// Before the server closes a connection, it reads and discards what the client still sends, for at most this long.
-    /// This lets the client see the answer instead of a reset. The limit also applies to discarding the rest of a body.
-    /// Default 2 s.
+    /// This lets the client see the answer instead of a reset. The time begins after the rest of the request's body, for which
+    /// `body_stall` and `body_pace_min` apply. Default 2 s.
     pub linger: Duration,
     /// The maximum number of open connections. Default 12,288. Further ones get a 503 with `Retry-After: 1` and are
     /// closed, so that the accept queue never fills up. If very many come at once, some are closed without an answer.

@@ -147,6 +147,29 @@ fn a_client_that_is_still_sending_sees_an_early_answer() {
 }
 
 #[test]
+fn a_slow_client_sees_an_early_answer_and_one_that_stops_is_not_waited_for() {
+    let server = Server::start(Limits { linger: SHORT / 10, drain_bytes_max: 0, ..Limits::default() }, answer_at_once);
+    for headers in ["Content-Length: 4000", "Content-Length: 4000\r\nExpect: 100-continue"] {
+        let mut client = server.client();
+        client.send(&put(headers, ""));
+        for _ in 0..4 {
+            std::thread::sleep(SHORT / 2);
+            client.send(&[b'x'; 1000]);
+        }
+        assert!(client.answer().headers.contains("Connection: close"));
+    }
+
+    let server = Server::start(Limits { body_pace_min: 1000, drain_bytes_max: 0, ..impatient() }, answer_at_once);
+    let mut client = server.client();
+    client.send(&put("Content-Length: 4000000", ""));
+    let started = Instant::now();
+    while client.stream.write_all(b"x").is_ok() {
+        assert!(started.elapsed() < LONG / 2, "the server reads it for ever");
+        std::thread::sleep(SHORT / 10);
+    }
+}
+
+#[test]
 fn an_unread_body_is_drained_up_to_the_bound_and_closes_the_connection_beyond_it() {
     let server = Server::start(Limits { drain_bytes_max: 1000, ..Limits::default() }, answer_at_once);
     let mut client = server.client();
