@@ -40,6 +40,7 @@ class Guards(Stage):
             "mkdir c; touch c/public.crt; minio server data -S c": "public.crt",
             "issue a.test ca; deploy a.test d; rm d/private.key; minio server data -S d": "needs both",
             "mkdir e; ln -s gone e/private.key; minio server data -S e": "needs both",
+            "issue a.test ca; deploy a.test r; mkdir -p s/CAs; minio server data -S r -S s": "more than once",
             "minio server data -S mistyped": "does not exist",
             "mkdir g; touch g/cert.pem; minio server data -S g": "has no certificate",
             "mkdir -p u/CAs; touch u/cert.pem u/key.pem; minio server data -S u": "u has no certificate",

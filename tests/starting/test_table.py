@@ -43,7 +43,9 @@ TABLE = {
     "older_chart": Row("issue a.test ca; deploy a.test certs\nminio -C config -S certs --anonymous server data", url=HTTPS),
     "config_dir": Row("minio server data --config-dir=config", warned=("--config-dir",)),
     "config_dir_with_certificates": Row("issue a.test ca; deploy a.test etc/certs\nminio server -C etc data", warned=("--certs-dir",)),
-    "one_dash_and_twice": Row("minio server -address :9200 -json=true --json --address=:9100 --console-address '' data", url=OTHER),
+    "one_dash_and_twice": Row(
+        "minio server -address :9200 -json=true --json --address=:9100 --console-address '' data", url=OTHER, warned=(":9200 is ignored",)
+    ),
     "tuning": Row(
         f"minio server --quiet data {' '.join(TUNING.split())}", warned=[f" {one.split('=')[0]} is ignored" for one in TUNING.split()]
     ),

@@ -26,6 +26,7 @@ use crate::startup::args::ImportStoreArgs;
 use crate::startup::failure::Failure;
 use crate::startup::output::Output;
 use crate::startup::progress::counted;
+use crate::startup::s3_url::bare_name;
 use crate::startup::{directory_pattern, open_files};
 use crate::volume::{VolumeOptions, activity};
 
@@ -233,6 +234,8 @@ fn select_buckets(in_url: Option<String>, options: &[String]) -> Result<Vec<(Str
     let mut names: Vec<(String, String)> = Vec::new();
     for option in in_url.iter().chain(options) {
         let (source, destination) = option.split_once('=').unwrap_or((option, option));
+        let source = bare_name(source);
+        let destination = bare_name(destination);
         let is_taken = names.iter().any(|(_, taken)| taken == destination);
         if source.is_empty() || source.contains('/') || is_taken {
             return Err(format!(

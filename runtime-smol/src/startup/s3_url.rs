@@ -56,11 +56,17 @@ pub(crate) fn is_s3_url(typed: &OsStr) -> bool {
 /// # Errors
 /// Why no bucket has this name.
 pub(crate) fn bucket_named(typed: &str) -> Result<Bucket, String> {
-    let name = if is_s3_url(typed.as_ref()) { typed.get(SCHEME.len()..).unwrap_or_default() } else { typed };
-    match name.split_once('/').unwrap_or((name, "")) {
-        (name, "") => name.parse::<Bucket>().map_err(|error| error.to_string()),
-        _ => Err("a bucket name cannot contain a slash: leave out what follows it".to_owned()),
+    let name = bare_name(typed);
+    if name.contains('/') {
+        return Err("a bucket name cannot contain a slash: leave out what follows it".to_owned());
     }
+    name.parse::<Bucket>().map_err(|error| error.to_string())
+}
+
+/// Returns `NAME` for `s3://NAME/` and the like. The name is not checked, because it may be that of another store's bucket.
+pub(crate) fn bare_name(typed: &str) -> &str {
+    let name = if is_s3_url(typed.as_ref()) { typed.get(SCHEME.len()..).unwrap_or_default() } else { typed };
+    name.strip_suffix('/').unwrap_or(name)
 }
 
 fn without_scheme(typed: &[u8]) -> Option<&[u8]> {

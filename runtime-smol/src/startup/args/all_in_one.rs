@@ -26,7 +26,7 @@ use super::public_metrics::PublicMetricsArgs;
 use super::server::{BoundsArgs, LogArgs, ThreadArgs, UpkeepArgs};
 use super::tls::{self, Interfaces, TlsModeArgs};
 use super::undo::DefaultUndoArgs;
-use super::values::{CatalogParser, ListenAddress, bytes, listed};
+use super::values::{CatalogParser, ListenAddress, bytes, listed_bucket};
 use crate::startup::duration::HumanDuration;
 use crate::startup::exit::EXIT_STATUS_HELP;
 
@@ -74,7 +74,7 @@ pub(crate) struct ServerArgs {
     pub(crate) website_address: Option<PortAddress>,
 
     /// Buckets to create if they do not exist, separated by commas
-    #[arg(long, value_name = "NAME,…", env = "LODE_BUCKETS", value_delimiter = ',', value_parser = listed::<Bucket>)]
+    #[arg(long, value_name = "NAME,…", env = "LODE_BUCKETS", value_delimiter = ',', value_parser = listed_bucket)]
     pub(crate) buckets: Vec<Bucket>,
 
     /// File that declares buckets, users, policies and access keys, to apply at each start: see `lode apply --help`

@@ -12,7 +12,7 @@ use super::cors::CorsArgs;
 use super::encryption_key::EncryptionKeyArgs;
 use super::proxy::ProxyArgs;
 use super::server::{ThreadArgs, TlsArgs};
-use super::values::{CatalogParser, listed};
+use super::values::{CatalogParser, listed_bucket};
 use crate::startup::duration::HumanDuration;
 use crate::startup::exit::EXIT_STATUS_HELP;
 use crate::startup::log::{LogFormat, LogLevel};
@@ -66,7 +66,7 @@ pub(crate) struct DevArgs {
     pub(crate) catalog: Option<CatalogUrl>,
 
     /// Buckets to create if they do not exist, separated by commas; `objects` always exists
-    #[arg(long, value_name = "NAME,…", env = "LODE_BUCKETS", value_delimiter = ',', value_parser = listed::<Bucket>)]
+    #[arg(long, value_name = "NAME,…", env = "LODE_BUCKETS", value_delimiter = ',', value_parser = listed_bucket)]
     pub(crate) buckets: Vec<Bucket>,
 
     /// Number of copies of each object; needs a catalog [default: 3, or one on each data server if there are fewer]

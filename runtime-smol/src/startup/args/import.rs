@@ -13,6 +13,7 @@ use super::team::Common;
 use super::values::bytes;
 use crate::startup::declared_file::text_of;
 use crate::startup::duration::HumanDuration;
+use crate::startup::s3_url::bucket_named;
 
 /// Import buckets, versions, settings and users from MinIO, another S3 store or a folder
 ///
@@ -33,7 +34,7 @@ pub(crate) struct ImportStoreArgs {
     pub(crate) sources: Vec<PathBuf>,
 
     /// Import a plain folder as one bucket with this name
-    #[arg(long, value_name = "NAME", conflicts_with = "buckets")]
+    #[arg(long, value_name = "NAME", value_parser = bucket_named, conflicts_with = "buckets")]
     pub(crate) as_bucket: Option<Bucket>,
 
     /// File with the source's access key; without one, requests are not signed

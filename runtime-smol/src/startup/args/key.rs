@@ -9,6 +9,7 @@ use lode_core::object::{Bucket, Key};
 use super::client::{ClusterArgs, OutputArgs};
 use crate::startup::duration::HumanDuration;
 use crate::startup::exit::EXIT_STATUS_HELP;
+use crate::startup::s3_url::bucket_named;
 
 /// Manage access keys
 ///
@@ -80,7 +81,7 @@ pub(crate) struct CreateKeyArgs {
     pub(crate) name: String,
 
     /// Allow only this bucket; can be repeated [default: all]
-    #[arg(long = "bucket", value_name = "NAME")]
+    #[arg(long = "bucket", value_name = "NAME", value_parser = bucket_named)]
     pub(crate) buckets: Vec<Bucket>,
 
     /// Allow only object keys with this prefix; can be repeated

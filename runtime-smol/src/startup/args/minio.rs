@@ -23,6 +23,9 @@ const ETAGS: &str = "Lode always computes ETags as S3 does";
 const NO_FTP: &str =
     "Lode serves neither FTP nor SFTP: leave it out, and put a gateway such as `rclone serve` in front";
 
+const ONE_CERTS_DIR: &str = "--certs-dir is given more than once: name one directory, and put further certificates into its \
+                             subdirectories, and trusted ones into its subdirectory CAs";
+
 pub(crate) const NO_CONFIG: &str = "Lode does not read MinIO's YAML file: give the directories as arguments, and the rest with \
                                     --address, --console-address, --certs-dir, MINIO_ROOT_USER and MINIO_ROOT_PASSWORD";
 pub(crate) const NO_INTERFACE: &str =
@@ -70,13 +73,19 @@ pub(super) fn translate(arguments: Vec<OsString>) -> Result<(Vec<OsString>, Vec<
     let mut ours: Vec<OsString> = words.next().map(OsStr::to_owned).into_iter().collect();
     // The last value of each option counts.
     let mut given = BTreeMap::new();
+    let mut overridden = Vec::new();
     while let Some(word) = words.next() {
         if word == "--" {
             ours.extend([word].into_iter().chain(&mut words).map(OsStr::to_owned));
         } else if let Some((name, treatment, value)) = option_in(word) {
             let is_switch = matches!(treatment, Treatment::Switch | Treatment::IgnoredSwitch(_));
             let value = value.or_else(|| if is_switch { Some("true".as_ref()) } else { words.next() });
-            given.insert(name, (treatment, value));
+            if let Some((Treatment::Value, Some(earlier))) = given.insert(name, (treatment, value))
+                && !earlier.is_empty()
+                && Some(earlier) != value
+            {
+                overridden.push((name, earlier));
+            }
         } else {
             ours.push(word.to_owned());
         }
@@ -89,6 +98,13 @@ pub(super) fn translate(arguments: Vec<OsString>) -> Result<(Vec<OsString>, Vec<
     }
     if ours.get(1).is_none_or(|command| command != "server") {
         return Ok((arguments, ignored));
+    }
+    for (name, earlier) in overridden {
+        // Without the first directory, the server would present another certificate, or speak plain HTTP.
+        if name == "certs-dir" {
+            return Err(ONE_CERTS_DIR.to_owned());
+        }
+        ignored.push(format!("--{name} {} is ignored: only the last --{name} counts", earlier.display()));
     }
     for (name, (treatment, value)) in given {
         // An option in the place of the value would be lost in silence.
@@ -153,6 +169,7 @@ mod tests {
     fn each_spelling_becomes_ours() {
         for (line, ours) in [
             ("lode -S server server d", "lode server --certs-dir=server d"),
+            ("lode server -S a d -S a", "lode server --certs-dir=a d"),
             ("lode server -address :1 d --address=:2", "lode server --address=:2 d"),
             ("lode --quiet server d -q -json=false --compat", "lode server --quiet d"),
             ("lode server --log-compress d --memlimit 1G --copies 2", "lode server d --copies 2"),
@@ -160,7 +177,13 @@ mod tests {
         ] {
             assert_eq!(translated(line).as_deref(), Ok(ours));
         }
-        for line in ["lode server d --address", "lode server d --memlimit --json", "lode server d -sftp=address=:22"] {
+        for line in [
+            "lode -S a server d --certs-dir=b",
+            "lode server d -S a --certs-dir=",
+            "lode server d --address",
+            "lode server d --memlimit --json",
+            "lode server d -sftp=address=:22",
+        ] {
             assert!(translated(line).is_err(), "{line}");
         }
     }

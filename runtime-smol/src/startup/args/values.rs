@@ -11,7 +11,10 @@ use clap::error::ErrorKind;
 use clap::{Arg, Command};
 use http_types::Url;
 use lode_core::base::address::{AddressError, DiskId, ServerAddress};
+use lode_core::object::Bucket;
 use lode_smol::catalog::{CatalogUrl, CatalogUrlError};
+
+use crate::startup::s3_url::bucket_named;
 
 /// The address on which a server listens, as the user typed it: `host:port`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -149,6 +152,14 @@ pub(super) enum SizeError {
 /// If the value is invalid.
 pub(super) fn listed<T: FromStr>(text: &str) -> Result<T, T::Err> {
     text.trim().parse()
+}
+
+/// Like [`listed`], for a bucket with or without `s3://`.
+///
+/// # Errors
+/// Why no bucket has this name.
+pub(super) fn listed_bucket(text: &str) -> Result<Bucket, String> {
+    bucket_named(text.trim())
 }
 
 /// Parses the address of a server, which people often copy from a URL.
