@@ -51,7 +51,7 @@ def move(tool: str, source: Minio, bucket: str, expected: dict[str, int]) -> Cos
             remote = {"TYPE": "s3", "PROVIDER": "Minio", "ENDPOINT": url, "ACCESS_KEY_ID": ROOT[0], "SECRET_ACCESS_KEY": ROOT[1]}
             variables |= {f"RCLONE_CONFIG_{name.upper()}_{option}": value for option, value in remote.items()}
         words = {
-            "lode import": [LODE, "import", f"{source.url}/{bucket}", "--source-key-file", key, "--yes"],
+            "lode import": [LODE, "import", f"{source.url}/{bucket}", "--source-key-file", key, "--yes", "--trust-listing"],
             "mc mirror": [CONDA / "mc", "mirror", "--quiet", f"old/{bucket}", f"new/{bucket}"],
             # mc finds its number of transfers by itself. rclone would take only 4.
             "rclone copy": [RCLONE, "copy", "--transfers=32", "--checksum", "--s3-no-head", f"old:{bucket}", f"new:{bucket}"],

@@ -66,7 +66,7 @@ def move(source: Source, way: str) -> Cost:
         key.touch(0o600)
         key.write_text("".join(f"{name}={value}\n" for name, value in KEY.items()))
         places = source.stopped if way == "directories" else [source.minio.url]
-        words = [LODE, "import", *places, "--source-key-file", key, "--yes"]
+        words = [LODE, "import", *places, "--source-key-file", key, "--yes", "--trust-listing"]
         source.evict()
         began = time.monotonic()
         run(["time", "--format=%U %S %M", f"--output={usage}", *words], env=store.variables | {"LODE_SERVER": store.console})

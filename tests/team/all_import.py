@@ -38,6 +38,10 @@ class SecureMinio(Minio):
 class FromMinio(FromAnyStore, ImportCase):
     new_source = Minio
 
+    def begin(self, source: Minio, store: Store | None = None) -> None:
+        super().begin(source, store)
+        self.importer.words.append("--trust-listing")
+
     def test_under_writes_with_kills_and_a_lost_catalog(self) -> None:
         self.begin(Minio())
         mc = Mc(self.source.url)

@@ -16,10 +16,10 @@ class Downgrades:
         self.put("deleted", "kept")
         self.importer.run()
         self.new.delete_object(Bucket="objects", Key="deleted")
-        for name in ["zoë", "two words"]:
+        for name, cause in {"svc:ci": "punctuation", "a\\b": "punctuation", "zoë": "beyond ASCII", "two words": "beyond ASCII"}.items():
             self.store.user(name, "readonly")
             self.store.stop()
-            self.assertIn("beyond ASCII", self.store.go_back(14))
+            self.assertIn(cause, self.store.go_back(14))
             self.store.start()
             self.store.lode("user", "delete", name)
         self.store.stop()
@@ -51,16 +51,18 @@ class Downgrades:
             self.store.lode("key", "create", "--admin", "--from", key_file((f"'{name}'", "secret-of-a-key")))
 
         add_key("ada")
-        self.store.user("zoë", "readonly")
-        set_policy("zoë")
-        self.store.lode("user", "delete", "zoë")
-        self.assertIn("policies or ACLs", downgrade())
+        for name in ["zoë", "svc:ci"]:
+            self.store.user(name, "readonly")
+            set_policy(name)
+            self.store.lode("user", "delete", name)
+            self.assertIn("policies or ACLs", downgrade())
         set_policy("ada")
         for put_acl, place in [(self.new.put_bucket_acl, bucket), (self.new.put_object_acl, bucket | {"Key": "a"})]:
-            add_key("two words")
-            put_acl(**place, AccessControlPolicy=grant("two words"))
-            self.store.lode("key", "delete", "two words")
-            self.assertIn("policies or ACLs", downgrade())
+            for name in ["two words", "r&d"]:
+                add_key(name)
+                put_acl(**place, AccessControlPolicy=grant(name))
+                self.store.lode("key", "delete", name)
+                self.assertIn("policies or ACLs", downgrade())
             put_acl(**place, AccessControlPolicy=grant("ada"))
         self.assertEqual(downgrade(), "")
 
@@ -78,7 +80,7 @@ class OnPostgres(KeepsChanges, Downgrades, LocalCase):
         Mc(minio.url).run("admin", "user", "add", "s", "deleted", "secret-of-deleted").check_returncode()
         minio.s3.create_bucket(Bucket="photos")
         minio.s3.put_object(Bucket="photos", Key="a", Body=b"a")
-        importer = Importer(self, self.store, minio.url)
+        importer = Importer(self, self.store, minio.url, "--trust-listing")
         importer.run()
         self.store.lode("user", "delete", "deleted")
         # Earlier releases kept no records of their imports.

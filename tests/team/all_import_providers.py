@@ -22,7 +22,7 @@ class Sources(ProviderCase):
         self.begin(MockCeph(), "counted")
         self.put("a")
         self.source.head_bucket = lambda _: Reply(headers={"x-rgw-object-count": "2"})
-        told = self.importer.text("--yes")
+        told = self.importer.text("--yes", status=1)
         self.assertIn("counts 2 versions, but lists only 1", told)
         self.assertNotIn(EQUAL, told)
 
@@ -49,7 +49,7 @@ class Sources(ProviderCase):
             self.source.s3.put_object(Bucket="hiding", Key=key, Body=b"a")
         usage = f"{self.source.url}/minio/admin/v3/datausageinfo"
         until("MinIO has counted", lambda: signed("GET", usage).json()["objectsCount"] == 2)
-        told = self.importer.text("--yes", "--finish")
+        told = self.importer.text("--yes", "--finish", status=1)
         self.assertRegex(told, "(?s)counts 2 objects, but lists only 1.*MinIO hides could not be checked")
         self.assertNotIn(EQUAL, told)
 
@@ -176,7 +176,7 @@ class Sources(ProviderCase):
         for name in names:
             there.run("admin", "user", "add", "s", name, ROOT[1]).check_returncode()
             there.run("admin", "policy", "attach", "s", "readwrite", "--user", name).check_returncode()
-        Importer(self, self.store, self.source.url).run()
+        Importer(self, self.store, self.source.url).run("--trust-listing")
         here = Mc(self.store.url)
         for name in names:
             here.run("alias", "set", "user", self.store.url, name, ROOT[1], "--api", "s3v4").check_returncode()

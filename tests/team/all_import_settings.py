@@ -77,8 +77,7 @@ class Moving(MovingCase):
         self.mc("admin user enable s off", "admin group rm s staff bob", "admin user add s ada secret-of-today")
         self.mc("admin user svcacct rm s narrow", "admin policy create s writeonly reads")
         self.minio.s3.delete_bucket_policy(Bucket="data")
-        self.assertIn("lode key delete narrow", self.move("--bucket", "data", "--users", status=1))
-        self.store.lode("key", "delete", "narrow")
+        self.assertIn("the deletion of the service account narrow", self.move("--bucket", "data", "--users"))
         self.assert_settled("--bucket", "data", "--users")
         keys.append(("ada", "secret-of-today"))
         self.assert_same_rights(keys)
@@ -93,7 +92,7 @@ class Moving(MovingCase):
         odd = policy(("Allow", "s3:*", "data/*"), ("Deny", "s3:GetObject", "data/hidden"), ("Allow", "s3:PutObject", "drop/*"))
         odd["Statement"][1]["Condition"] = odd["Statement"][2]["Condition"] = OF_LDAP
         self.user("ada", odd)
-        for name in ["bob", "heir", "o'neil"]:
+        for name in ["bob", "heir", "what?"]:
             self.user(name, "readwrite")
         self.account("of-heir", "heir")
         self.store.s3.create_bucket(Bucket="own")
@@ -106,7 +105,7 @@ class Moving(MovingCase):
         self.assertRegex(self.move(key=key_of("bob"), status=1), "admin:ExportIAM.*--no-users")
         self.move("--no-users", key=key_of("bob"))
         told = self.move(status=1)
-        for line in ["of-ada differs.*ldap:user", "user heir differs.*bucket own", "of-heir differs.*user heir", "o'neil differs"]:
+        for line in ["of-ada differs.*ldap:user", "user heir differs.*bucket own", "of-heir differs.*user heir", r"what\? differs"]:
             self.assertRegex(told, line)
         self.assertEqual([rights(self.store.url, key_of(name)) for name in ["ada", "bob", "of-heir"]], ["++----", "++++++", "------"])
 

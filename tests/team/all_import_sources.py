@@ -61,7 +61,7 @@ class Sources(unittest.TestCase):
         self.assertIn("with https://", self.bring(minio.url, status=1))
         self.assertIn("--source-ca", self.bring(secure, status=4))
         self.assertIn("not for the address", self.bring(secure.replace("127.0.0.1", "localhost"), "--source-ca", certificate, status=4))
-        self.bring(secure, "--source-ca", certificate)
+        self.bring(secure, "--source-ca", certificate, "--trust-listing")
         self.assertEqual(contents(self.store.s3, "odd"), expected)
 
     def test_a_weak_key_loses_nothing_silently_and_a_temporary_one_works(self) -> None:
@@ -83,7 +83,7 @@ class Sources(unittest.TestCase):
             self.assertIn(f"s3:Get{what}", self.bring(f"{minio.url}/locked", key=key, status=1))
         deny("s3:PutObject")
         role = client(minio.url, key, "sts").assume_role(RoleArn="arn:aws:iam::0:role/any", RoleSessionName="any")["Credentials"]
-        self.bring(f"{minio.url}/locked", key=(role["AccessKeyId"], role["SecretAccessKey"], role["SessionToken"]))
+        self.bring(f"{minio.url}/locked", "--trust-listing", key=(role["AccessKeyId"], role["SecretAccessKey"], role["SessionToken"]))
         self.assertEqual(contents(self.store.s3, "locked"), contents(minio.s3, "locked"))
 
     def test_a_lode_with_keys_that_are_no_paths(self) -> None:

@@ -476,7 +476,7 @@ class Deletions(TargetCase):
         create(self.far, self.bucket, has_versions=False)
         for number in range(20):
             self.far.s3.put_object(Bucket=self.bucket, Key=str(number), Body=b"x")
-        self.here.lode("import", f"{self.far.url}/{self.bucket}", "--source-key-file", key_file(), "--yes")
+        self.here.lode("import", f"{self.far.url}/{self.bucket}", "--source-key-file", key_file(), "--yes", "--trust-listing")
         self.delete("0")
         self.add()
         self.assertEqual(code_of(self.far.s3.head_object, Bucket=self.bucket, Key="0"), "404")

@@ -112,7 +112,8 @@ class Import(unittest.TestCase):
         self.assertEqual(code_of(self.new.s3.head_bucket, Bucket="huge"), "404")
         importer.text("--bucket", "huge", "--dry-run", "--ignore-space")
         self.assertIn("--no-etag-check", importer.text("--bucket", "odd", "--yes", status=1))
-        self.assertEqual(importer.run("--bucket", "odd", "--no-etag-check")["unverified"], 1)
+        self.assertEqual(importer.run("--bucket", "odd", "--no-etag-check", "--trust-listing")["unverified"], 1)
+        self.assertIn("a second kind of listing failed", importer.text("--bucket", "odd", "--yes", status=1))
 
     def test_mistakes_are_named(self) -> None:
         self.bucket("same", 1)

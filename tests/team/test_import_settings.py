@@ -74,7 +74,8 @@ class MovingCase(unittest.TestCase):
         file.touch(0o600)
         file.write_text(f"MINIO_ROOT_USER={key[0]}\nMINIO_ROOT_PASSWORD={key[1]}\n")
         own = self.store.variables["LODE_ROOT_KEY"], ROOT[1]
-        told = self.store.lode("import", self.source_url, "--source-key-file", file, "--yes", *words, key=own, status=status)
+        options = ["--yes", "--trust-listing", *words]
+        told = self.store.lode("import", self.source_url, "--source-key-file", file, *options, key=own, status=status)
         self.assertNotRegex(told + self.store.log.read_text(), f"secret-of|{ROOT[1]}")
         return told
 

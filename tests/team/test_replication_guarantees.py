@@ -256,7 +256,8 @@ class ToAStoreWithUsers(ToAnyStore):
 
         self.here = self.new_store()
         self.s3 = self.here.s3
-        follow_guide(WAY_HOME, self.here, self.far, folder)
+        options = "" if isinstance(self.far, Store) else " --trust-listing"
+        follow_guide(WAY_HOME.replace("lode import", "lode import" + options), self.here, self.far, folder)
         self.assertEqual(identities(self.far, "photos"), before)
         self.assertEqual(identities(self.here, "photos"), before)
         self.write(2)
