@@ -3,7 +3,7 @@
 import json
 import unittest
 
-from harness import Store, until
+from harness import IS_ALL, ROOT, Store, until
 from postgres import Cluster, database
 from replicating import metrics
 
@@ -71,6 +71,23 @@ class OnSqlite(unittest.TestCase):
             store.s3.put_object(Bucket="limited", Key="a")
         store.lode("bucket", "set", "limited", "--old-versions", "0", "--yes")
         self.assertRegex(store.lode("bucket", "list"), r"limited +1 +[012] +0 +0 B")
+
+    @unittest.skipUnless(IS_ALL, "runs with tests/run --all")
+    def test_a_count_goes_through_several_pages(self):
+        def figures():
+            buckets = json.loads(store.lode("bucket", "list", "--json"))["buckets"]
+            photos = next(bucket for bucket in buckets if bucket["name"] == "photos")
+            return photos["objects"], photos["versions"], photos.get("estimated", False)
+
+        store = self.start()
+        self.addCleanup(store.stop)
+        store.lode("bucket", "create", "photos", "--versioning")
+        keys = {"AWS_ACCESS_KEY_ID": ROOT[0], "AWS_SECRET_ACCESS_KEY": ROOT[1]}
+        options = ["--size=1B", "--keys=400", "--count=1100", "--clients=64", "--choose=in-turn", "--keep", "--no-verify"]
+        store.lode("bench", "put", "--s3", f"{store.url}/photos", *options, variables=keys)
+        versions = sum(len(page["Versions"]) for page in store.s3.get_paginator("list_object_versions").paginate(Bucket="photos"))
+        self.assertGreater(versions, 1000)
+        until("the count has ended", lambda: figures() == (400, versions, False))
 
 
 class OnPostgres(OnSqlite):

@@ -114,10 +114,12 @@ pub struct BucketSize {
     pub bytes: u64,
     /// The most bytes that the bucket may hold, if it has a quota.
     pub quota_bytes: Option<u64>,
-    /// The number of open uploads. This and `upload_bytes` are filled in only in the list of all buckets' sizes.
+    /// The number of open uploads. This and the next two are filled in only in the list of all buckets' sizes.
     pub uploads: u64,
     /// How much of `bytes` the parts of open uploads take.
     pub upload_bytes: u64,
+    /// Whether it may have more old versions than it keeps, because background maintenance has yet to remove them.
+    pub may_have_surplus: bool,
 }
 
 impl BucketSize {
@@ -133,6 +135,7 @@ impl BucketSize {
             quota_bytes: None,
             uploads: 0,
             upload_bytes: 0,
+            may_have_surplus: false,
         }
     }
 
@@ -140,6 +143,12 @@ impl BucketSize {
     #[must_use]
     pub const fn with_uploads(self, uploads: u64, bytes: u128) -> Self {
         Self { uploads, upload_bytes: Self::new(0, bytes).bytes, ..self }
+    }
+
+    /// Sets [`may_have_surplus`](Self::may_have_surplus).
+    #[must_use]
+    pub const fn with_surplus(self, may_have_surplus: bool) -> Self {
+        Self { may_have_surplus, ..self }
     }
 }
 

@@ -4,8 +4,8 @@
 //! spends a limited time on it, and gets the last complete result. A large bucket takes several calls, and is counted again only
 //! after ten times as long as its census has cost. A caller that asks often can accept a result of some age.
 //!
-//! A bucket that keeps no old versions needs a census too, because those from an earlier setting stay until background
-//! maintenance removes them. Once a census has found none, each version is an object, and a large bucket is seldom listed again.
+//! In a bucket that keeps no old versions, each version is an object. It needs a census only until background maintenance has
+//! removed those of an earlier setting.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -26,9 +26,6 @@ const BUDGET: Duration = Duration::from_millis(500);
 
 /// A census is repeated after this many times its cost.
 const REST_FACTOR: u32 = 10;
-
-/// How long a large bucket is trusted to have no old versions. Its setting may have been raised and lowered again meanwhile.
-const WITHOUT_OLD_VERSIONS_FOR: Duration = Duration::from_secs(6 * 60 * 60);
 
 /// What a bucket holds.
 #[derive(Debug, Clone, Copy, Default)]
@@ -58,8 +55,6 @@ pub(super) struct Census {
     complete: Option<Complete>,
     /// Whether a caller has found that result too old, and the next one is not complete.
     is_due: bool,
-    /// Whether the bucket's setting keeps old versions.
-    keeps_old_versions: bool,
     running: Running,
     /// The bucket whose turn is oldest goes first, so that all get their share of the callers' time.
     next_turn: Instant,
@@ -88,32 +83,26 @@ struct Found {
 }
 
 impl Census {
-    /// Whether each version is known to be a current object.
-    fn has_only_objects(&self) -> bool {
-        !self.keeps_old_versions && self.complete.is_some_and(|complete| complete.found.old_versions == 0)
-    }
-
     /// Whether the last result is too old for a caller.
     fn is_outdated(&self, size: &BucketSize, now: Instant, max_age: Duration) -> bool {
         let Some(Complete { found, at, is_small }) = self.complete else { return true };
         let has_changed = found.objects + found.old_versions != size.objects;
-        let max_age = if self.has_only_objects() { max_age.max(WITHOUT_OLD_VERSIONS_FOR) } else { max_age };
         self.next_turn <= now && (now - at >= max_age || (is_small && has_changed))
     }
 
     fn usage(&self, size: &BucketSize) -> BucketUsage {
         let found = self.complete.map_or(self.running.found, |complete| complete.found);
-        let is_counted = self.complete.is_some() && !self.has_only_objects();
-        let objects = if is_counted { found.objects } else { size.objects.saturating_sub(found.old_versions) };
+        let objects =
+            if self.complete.is_some() { found.objects } else { size.objects.saturating_sub(found.old_versions) };
         BucketUsage {
             objects: objects.min(size.objects),
             versions: size.objects,
-            delete_markers: if self.keeps_old_versions { found.delete_markers } else { 0 },
+            delete_markers: found.delete_markers,
             uploads: size.uploads,
             bytes: size.bytes,
             upload_bytes: size.upload_bytes,
             quota_bytes: size.quota_bytes,
-            is_estimate: self.is_due && !self.has_only_objects(),
+            is_estimate: self.is_due,
         }
     }
 }
@@ -150,15 +139,14 @@ impl Service {
     ) -> Result<BTreeMap<Bucket, BucketUsage>, S3Error> {
         let mut records = self.query(query::bucket_records(None)).await?;
         let needs_census = |record: &BucketRecord| {
-            sizes.get(&record.bucket).is_some_and(|size| size.objects > 0 || record.retention != Retention::Old(0))
+            sizes.get(&record.bucket).is_some_and(|size| size.may_have_surplus || record.retention != Retention::Old(0))
         };
         records.retain(needs_census);
         let mut known = self.host.state(|state| state.censuses.clone());
         let mut censuses = Vec::new();
         for record in &records {
             let id = BucketId::from_record(record);
-            let keeps_old_versions = record.retention != Retention::Old(0);
-            censuses.push((Census { keeps_old_versions, ..known.remove(&id).unwrap_or_default() }, id));
+            censuses.push((known.remove(&id).unwrap_or_default(), id));
         }
         censuses.sort_by_key(|(census, _)| census.next_turn);
 
@@ -172,7 +160,7 @@ impl Service {
                 can_list = self.continue_census(&id.bucket, census, deadline).await.is_ok();
             }
         }
-        // The other buckets are empty, or were deleted meanwhile.
+        // In the other buckets, each version is an object.
         let mut usage: BTreeMap<_, _> =
             sizes.iter().map(|(bucket, size)| (bucket.clone(), Census::default().usage(size))).collect();
         for (census, id) in &censuses {
@@ -216,5 +204,30 @@ impl Service {
                 return Ok(());
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_number_of_objects_is_an_estimate_while_a_census_is_due() {
+        let size = BucketSize::new(5000, 0);
+        let told = |census: &Census| {
+            let usage = census.usage(&size);
+            (usage.objects, usage.is_estimate)
+        };
+        assert_eq!(told(&Census::default()), (5000, false), "a bucket that needs no census");
+
+        let mut census = Census { is_due: true, ..Census::default() };
+        census.running.found = Found { objects: 400, old_versions: 600, delete_markers: 0 };
+        assert_eq!(told(&census), (4400, true), "the versions that the first census has not reached count as objects");
+
+        let found = Found { objects: 2000, old_versions: 3000, delete_markers: 0 };
+        census.complete = Some(Complete { found, at: Instant::START, is_small: false });
+        assert_eq!(told(&census), (2000, true), "a later census keeps the earlier result");
+        census.is_due = false;
+        assert_eq!(told(&census), (2000, false));
     }
 }

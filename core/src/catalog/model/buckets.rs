@@ -199,7 +199,7 @@ impl Catalog {
             let quota = self.buckets.settings.get(bucket).and_then(|settings| settings.get(QUOTA));
             let uploads = self.open_uploads(bucket).count() as u64;
             let size = self.size_of(bucket).with_uploads(uploads, self.upload_bytes(bucket));
-            size.with_quota(quota.map(SettingValue::as_str))
+            size.with_surplus(self.clearing.is_queued(bucket)).with_quota(quota.map(SettingValue::as_str))
         };
         let sizes = self.buckets.by_name.keys().map(|bucket| (bucket.clone(), size_of(bucket)));
         Answer::Bucket(BucketAnswer::Sizes(Some(sizes.collect())))

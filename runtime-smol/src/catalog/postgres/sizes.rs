@@ -18,7 +18,7 @@ const SIZES: &str = "
            greatest(least(coalesce(sum(s.bytes), 0), 9223372036854775807), 0)::bigint AS bytes,
            greatest(coalesce(sum(s.uploads), 0), 0)::bigint AS uploads,
            greatest(least(coalesce(sum(s.upload_bytes), 0), 9223372036854775807), 0)::bigint AS upload_bytes,
-           q.value AS quota
+           q.value AS quota, EXISTS (SELECT FROM lode.buckets_to_clear c WHERE c.bucket = b.bucket) AS may_have_surplus
     FROM lode.buckets b LEFT JOIN lode.bucket_sizes s USING (bucket)
     LEFT JOIN lode.bucket_settings q ON q.bucket = b.bucket AND q.name = 'quota'
     GROUP BY b.bucket, q.value ORDER BY b.bucket";
@@ -30,6 +30,7 @@ pub(super) async fn sizes(session: &mut Session) -> Result<Answer, DbError> {
         let uploads: i64 = row.get("uploads")?;
         let upload_bytes: i64 = row.get("upload_bytes")?;
         let size = size(row)?.with_uploads(uploads.unsigned_abs(), u128::from(upload_bytes.unsigned_abs()));
+        let size = size.with_surplus(row.get("may_have_surplus")?);
         Ok((row.text("bucket")?, size.with_quota(row.get("quota")?)))
     })?;
     Ok(Answer::Bucket(BucketAnswer::Sizes(Some(sizes))))

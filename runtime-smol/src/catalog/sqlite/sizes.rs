@@ -25,13 +25,14 @@ pub(super) fn add(connection: &Connection, bucket: BucketRow, objects: i64, byte
 pub(super) fn sizes(connection: &Connection) -> Result<Answer> {
     let mut select = connection.prepare_cached(
         "SELECT coalesce(s.objects, 0), coalesce(s.low, 0), coalesce(s.high, 0), b.name, q.value,
-                max(coalesce(s.uploads, 0), 0), coalesce(s.upload_low, 0), coalesce(s.upload_high, 0)
+                max(coalesce(s.uploads, 0), 0), coalesce(s.upload_low, 0), coalesce(s.upload_high, 0),
+                EXISTS (SELECT 1 FROM buckets_to_clear c WHERE c.bucket = b.id)
          FROM buckets b LEFT JOIN bucket_sizes s ON s.bucket = b.id
          LEFT JOIN bucket_settings q ON q.bucket = b.id AND q.name = 'quota' ORDER BY b.name",
     )?;
     let rows = select.query_map((), |row| {
         let quota = row.get_ref(4)?.as_str_or_null()?;
-        let size = size(row)?.with_uploads(value(row, 5)?, bytes(row, 6)?);
+        let size = size(row)?.with_uploads(value(row, 5)?, bytes(row, 6)?).with_surplus(row.get(8)?);
         Ok((value::<Bucket>(row, 3)?, size.with_quota(quota)))
     })?;
     rows.collect::<Result<_>>().map(|sizes| Answer::Bucket(BucketAnswer::Sizes(Some(sizes))))

@@ -7,13 +7,13 @@ use lode_core::base::address::ServerAddress;
 use lode_core::base::id::Incarnation;
 use lode_core::base::time::WallTime;
 use lode_core::catalog::interface::{
-    Answer, BlobAnswer, BlobRequest, BucketRequest, GarbageAnswer, GarbageRequest, ListAnswer, ListRequest,
-    RecoveryAnswer, RecoveryRequest, Request, VersionAnswer, VersionRequest,
+    Answer, BlobAnswer, BlobRequest, BucketAnswer, BucketRequest, GarbageAnswer, GarbageRequest, ListAnswer,
+    ListRequest, RecoveryAnswer, RecoveryRequest, Request, VersionAnswer, VersionRequest,
 };
 use lode_core::catalog::listing::{ListQuery, Listed, Page};
 use lode_core::catalog::stale::CatalogId;
 use lode_core::catalog::{BlobOutcome, Found, Garbage, HeldBlob, KeyRequest, State, VersionRecord};
-use lode_core::object::Version;
+use lode_core::object::{Bucket, BucketSize, Version};
 use lode_smol::catalog::Catalog as _;
 use lode_tests::base::claim::Claim;
 use lode_tests::base::process::Process;
@@ -141,6 +141,12 @@ const UNDO_8: &str = include_str!("../../../../runtime-smol/src/catalog/postgres
 const UNDO_7: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/7_undo.sql");
 
 /// The way back writes the special rows of version 5, and the migration reads them again.
+/// What the buckets hold. Version 5 does not tell whether a limit was lowered, so its migration suspects all buckets of a surplus.
+fn contents(sizes: &Answer) -> Vec<(Bucket, BucketSize)> {
+    let Answer::Bucket(BucketAnswer::Sizes(Some(sizes))) = sizes else { panic!("{sizes:?}") };
+    sizes.iter().map(|(bucket, size)| (bucket.clone(), size.with_surplus(false))).collect()
+}
+
 #[test]
 #[ignore = "needs PostgreSQL"]
 fn the_migrations_are_undone_and_done_again_and_nothing_is_lost() {
@@ -152,7 +158,7 @@ fn the_migrations_are_undone_and_done_again_and_nothing_is_lost() {
         "UPDATE lode.catalog_state SET is_stale = true, may_lack_objects = true, last_bucket_deletion = 5, floor = 70",
     );
     let state = || postgres.sql(&database, "SELECT * FROM lode.catalog_state");
-    let (before, sizes) = (state(), ask(Request::Bucket(BucketRequest::Sizes)));
+    let (before, sizes) = (state(), contents(&ask(Request::Bucket(BucketRequest::Sizes))));
 
     postgres.sql(&database, &format!("{UNDO_TO_9}{UNDO_9}{UNDO_8}{UNDO_7}"));
     assert_eq!(postgres.sql(&database, "SELECT lode.clock_millis() > 0"), "t");
@@ -162,7 +168,7 @@ fn the_migrations_are_undone_and_done_again_and_nothing_is_lost() {
         FROM lode.identity, lode.bucket_creations, lode.uploads_to_clear WHERE bucket = '' AND upload = ''";
     assert_eq!(postgres.sql(&database, of_version_5), "t|5|70|t|5");
 
-    assert_eq!(ask(Request::Bucket(BucketRequest::Sizes)), sizes);
+    assert_eq!(contents(&ask(Request::Bucket(BucketRequest::Sizes))), sizes);
     assert_eq!(state(), before);
 }
 
@@ -248,7 +254,7 @@ fn the_backup_of_a_migration_has_the_rows_from_before_it() {
         let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
         let ask = |request| smol::block_on(connect(&database).execute(request)).expect("the catalog answers");
         let blobs = Request::Blob(BlobRequest::List { on: None, after: None, limit: 10 });
-        let state = || (ask(blobs.clone()), ask(Request::Bucket(BucketRequest::Sizes)));
+        let state = || (ask(blobs.clone()), contents(&ask(Request::Bucket(BucketRequest::Sizes))));
         let has_backup = || postgres.sql(&database, "SELECT to_regclass('lode.backup_keys') IS NOT NULL") == "t";
         ask(commit(&path("a"), blob(1, 1), &[]));
         let before = state();

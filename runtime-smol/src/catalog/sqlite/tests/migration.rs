@@ -174,7 +174,8 @@ fn what_schema_5_kept_in_special_rows_still_holds() {
         answer(Request::Recovery(RecoveryRequest::Compare { catalog: None, commits: vec![] })),
         Answer::Recovery(RecoveryAnswer::Compared(standing))
     );
-    let sizes = vec![(Bucket::objects(), BucketSize::new(1, 7))];
+    // Schema 5 does not tell whether a limit was lowered.
+    let sizes = vec![(Bucket::objects(), BucketSize::new(1, 7).with_surplus(true))];
     assert_eq!(answer(Request::Bucket(BucketRequest::Sizes)), Answer::Bucket(BucketAnswer::Sizes(Some(sizes))));
 
     let Request::Version(VersionRequest::Commit(mut first)) = commit("a", 9, 1) else { panic!("a commit") };
