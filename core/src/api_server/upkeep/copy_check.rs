@@ -14,6 +14,9 @@
 //! needs nothing this takes a few comparisons. All other blobs are queued for repair. If the queue is full, the check
 //! continues anyway, so that it soon finds blobs with only one copy left, and comes back to the others later.
 //!
+//! A change makes the last count outdated, and the next one follows after a long pause. But if copies were missing, it follows as
+//! soon as the repairs have ended, because only a count can show that the store is safe again.
+//!
 //! New settings of redundancy start the count over, and so does a recovery of the catalog. It queues the blobs to convert like repairs.
 //!
 //! One API server counts, or checks a data server, for all of them (`leases`). It gives that up when holders are silent or much
@@ -64,6 +67,9 @@ use crate::redundancy::placement::domains::Domains;
 const TIMES_AS_LONG: u32 = 10;
 /// The minimum delay between a change and the next count, because many data servers may come or go at once.
 const RECOUNT_AFTER: Duration = Duration::from_secs(2);
+/// How many counts may skip the long pause after a data server has come, gone or recovered. Late repairs can outdate the first
+/// one. Without a limit, a store with a lost object and steady repairs would count all the time.
+const EARLY_COUNTS: u8 = 3;
 
 /// The state of the check.
 #[derive(Debug, Clone)]
@@ -87,6 +93,10 @@ pub(super) struct CopyCheck {
     has_loss: bool,
     /// When a server was last declared lost.
     lost_at: Option<Instant>,
+    /// Whether copies were missing, and no current count has found all of them since.
+    awaits_confirmation: bool,
+    /// How many of the [`EARLY_COUNTS`] are left.
+    early_counts: u8,
     conversion: Progress,
 }
 
@@ -116,7 +126,8 @@ impl Task for CopyCheck {
             return Some(*until);
         }
         let silent_until = self.silent.as_ref().map(|(_, until)| *until);
-        earliest(self.agenda.next_at(self.count.is_some(), Room::from_state(state)), silent_until)
+        let next_count = earliest(silent_until, self.early_count_at(state));
+        earliest(self.agenda.next_at(self.count.is_some(), Room::from_state(state)), next_count)
             .map(|at| at.max(*until))
     }
 
@@ -135,10 +146,15 @@ impl Task for CopyCheck {
             self.agenda.start_over(context.now);
         }
         self.take_turns(context);
+        let is_early = self.early_count_at(context.state).is_some_and(|at| at <= context.now);
+        if is_early {
+            self.agenda.all_by(context.now);
+        }
         let room = Room::from_state(context.state);
         let Some(scope) = self.agenda.next(context.now, self.count.is_some(), room) else { return };
         if scope == Scope::All(None) && self.count.is_none() {
             self.silent = None;
+            self.early_counts -= u8::from(is_early);
             self.count =
                 Some(Count { began: context.now, census: Census::default(), repairs_before: None, is_outdated: false });
             let max_age = (context.now - self.changed_at).min(context.state.config.audit_every / 2);
@@ -224,6 +240,8 @@ impl CopyCheck {
             starts_over: false,
             has_loss: false,
             lost_at: None,
+            awaits_confirmation: false,
+            early_counts: EARLY_COUNTS,
             conversion: Progress::default(),
         }
     }
@@ -231,6 +249,7 @@ impl CopyCheck {
     /// Schedules a check of all blobs that the catalog lists on this server.
     pub(super) fn schedule_server(&mut self, server: ServerAddress) {
         self.has_loss = self.has_unchecked_loss();
+        self.early_counts = EARLY_COUNTS;
         self.agenda.add_server(server);
     }
 
@@ -239,6 +258,15 @@ impl CopyCheck {
         self.agenda.add_server(server);
         self.has_loss = true;
         self.lost_at = Some(now);
+        self.awaits_confirmation = true;
+        self.early_counts = EARLY_COUNTS;
+    }
+
+    /// When to count without the usual pause, because copies were missing and their repairs have ended.
+    fn early_count_at(&self, state: &UpkeepState) -> Option<Instant> {
+        let is_outdated = self.count.is_none() && self.last.as_ref().is_some_and(|(last, _)| last.is_outdated);
+        let is_wanted = is_outdated && self.awaits_confirmation && self.early_counts > 0;
+        (is_wanted && self.has_checked_servers() && !state.queue.has_repairs()).then(|| self.changed_at + RECOUNT_AFTER)
     }
 
     /// Whether the last count began before a server was declared lost. It then cannot show that the repairs have succeeded.
@@ -287,6 +315,7 @@ impl CopyCheck {
     /// This member is healthy. If the last count had to do without it, a new one follows.
     pub(super) fn works(&mut self, server: &ServerAddress, now: Instant) {
         if self.count.is_none() && self.last.as_mut().is_some_and(|(last, _)| last.census.unheard.remove(server)) {
+            self.early_counts = EARLY_COUNTS;
             self.figures_change(now);
         }
     }
@@ -509,6 +538,7 @@ impl CopyCheck {
     fn counted(&mut self, at: Instant, context: &UpkeepContext<'_>) {
         let Some(count) = self.count.take() else { return };
         let is_outdated = count.is_outdated;
+        self.awaits_confirmation = count.census.tally().short > 0 || (is_outdated && self.awaits_confirmation);
         self.agenda.all_by(at + context.state.config.audit_every.max(least_period(count.census.tally().blobs)));
         let unfinished = count.census.to_convert.blobs.saturating_add(count.census.coding().lack_room);
         self.conversion.counted(count.census.to_convert, count.census.blocked);

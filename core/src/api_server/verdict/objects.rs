@@ -100,12 +100,15 @@ impl Judge<'_> {
         } else if upkeep.backlog().blobs > 0 || upkeep.has_unchecked_loss() {
             self.find(Cause::Repairing, Notice, "Missing copies are being replaced.", "Leave all disks running.");
         } else if tally.short > tally.without_copy && !lacks_disks && !self.has(&[Cause::TooFewDisks]) {
-            self.find(
-                Cause::Repairing,
-                Notice,
-                "Some copies were missing at the last count.",
-                "If this notice persists, no disk has room for them: add a disk.",
-            );
+            let remedy = if !is_current {
+                "They may be back already. Leave all disks running until the next copy check finishes."
+            } else if self.is_a_disk_tight() {
+                "If this notice persists, no disk has room for them: add a disk."
+            } else {
+                "Leave all disks running. If this notice persists, check that enough disks have room for the largest objects, \
+                 and look for errors in `lode status --tasks`."
+            };
+            self.find(Cause::Repairing, Notice, "Some copies were missing at the last count.", remedy);
         } else if upkeep.is_count_older_than_loss() {
             let summary =
                 "A disk was replaced or forgotten, and the server has not yet confirmed that its data is rebuilt.";
@@ -133,6 +136,12 @@ impl Judge<'_> {
         self.find(Cause::WritesRefused, Critical, "New objects are refused.", &remedy);
     }
 
+    /// Whether a lack of space can explain missing copies. A count may also be from a time when a disk hung.
+    fn is_a_disk_tight(&self) -> bool {
+        let mut details = self.server.membership.members().filter_map(|(_, member)| member.details());
+        details.any(|disk| disk.space.free_bytes < disk.space.total_bytes / 10)
+    }
+
     /// All disks work. `lack_room` counts the blobs that cannot get their form.
     fn too_few_disks(&mut self, lack_room: u64) {
         let disks = self.server.membership.members().filter(|(_, member)| takes_versions(member)).count();
@@ -142,9 +151,6 @@ impl Judge<'_> {
                 "Add a disk, or run `lode redundancy set {setting}`. `lode redundancy` shows if buckets have settings of their own."
             )
         };
-        // The count may be from a time when a disk hung. Deleting objects would not have helped with that.
-        let mut details = self.server.membership.members().filter_map(|(_, member)| member.details());
-        let is_one_tight = details.any(|disk| disk.space.free_bytes < disk.space.total_bytes / 10);
         let (summary, remedy) = match self.server.shard_shortfall(self.now) {
             Some(shortfall) => (
                 sentence(&shortfall),
@@ -154,7 +160,7 @@ impl Judge<'_> {
                 format!("Only {disks} disks are available for the {copies} copies of each object."),
                 narrower(format!("{disks}")),
             ),
-            None if lack_room > 0 && is_one_tight => (
+            None if lack_room > 0 && self.is_a_disk_tight() => (
                 format!("Too few disks have room for {}.", counted(lack_room, "version or part", "versions or parts")),
                 "Delete objects, or add a disk.".into(),
             ),

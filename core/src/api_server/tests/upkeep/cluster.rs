@@ -100,9 +100,11 @@ pub(super) struct Cluster {
     pub(super) freeing_takes: Duration,
     /// The least [worth](Self::worth) that a removal has left of any version.
     pub(super) fewest_copies: usize,
-    /// How long a page of an inventory takes, and a copy of a large blob. All else takes no time.
+    /// How long a page of an inventory takes, and a copy of a large blob. Most else takes no time.
     pub(super) listing_takes: Duration,
     pub(super) copying_takes: Duration,
+    /// How long a data server takes to say which blobs it holds.
+    pub(super) asking_takes: Duration,
     /// How many effects were carried out.
     pub(super) effects: usize,
     /// The latest commits that each data server has heard of, for each id of the catalog.
@@ -174,6 +176,7 @@ impl Cluster {
             effects: 0,
             listing_takes: Duration::ZERO,
             copying_takes: Duration::ZERO,
+            asking_takes: Duration::ZERO,
             remembered: BTreeMap::new(),
             known_servers: BTreeMap::new(),
             labels: BTreeMap::new(),
@@ -517,6 +520,7 @@ impl Cluster {
             UpkeepEffect::AskHeld { ask, server, blobs, .. } => {
                 assert!(blobs.len() <= crate::cluster::inventory::MAX_BLOBS_AT_A_TIME);
                 self.questions += 1;
+                self.now = self.now + self.asking_takes;
                 if let Some(blob) = self.removed_when_asked.take() {
                     let (path, VersionLabel { version, .. }) = self.labels[&blob].clone();
                     self.catalog.execute(self.wall(), &Request::Version(VersionRequest::Remove { path, version }));

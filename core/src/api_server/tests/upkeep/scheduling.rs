@@ -6,6 +6,7 @@ use core::time::Duration;
 use super::cluster::{Cluster, upkeep};
 use crate::api_server::tests::bench::address;
 use crate::api_server::upkeep::report::SetAside;
+use crate::api_server::verdict::Observed;
 use crate::cluster::config::UpkeepConfig;
 use crate::cluster::membership::Trust;
 use crate::object::BlobId;
@@ -215,6 +216,24 @@ fn figures_are_counted_anew_after_repairs() {
     cluster.pass(30 * SECOND);
     let tally = cluster.apis[0].upkeep().unwrap().audited.unwrap().tally;
     assert_eq!((tally.short, tally.awaited), (9, 9));
+}
+
+#[test]
+fn a_slow_count_is_repeated_as_soon_as_its_repairs_have_ended() {
+    let rare = UpkeepConfig { audit_every: 100 * MINUTE, ..upkeep() };
+    let mut cluster = Cluster::of(1, 3, 3, &rare);
+    cluster.sizes = (1..=3).map(|number| (address(number), 1 << 40)).collect();
+    cluster.asking_takes = SECOND / 5;
+    let blobs: Vec<_> = keys(30).map(|key| cluster.put(&key, &[1, 2])).collect();
+    let mut seconds_since_repairs = 0;
+    while cluster.apis[0].upkeep().unwrap().audited.is_none_or(|audited| audited.is_outdated) {
+        cluster.pass(SECOND);
+        seconds_since_repairs += u32::from(blobs.iter().all(|blob| cluster.holders(*blob).len() == 3));
+        assert!(seconds_since_repairs < 40);
+        let findings = cluster.apis[0].verdict(cluster.now, &Observed::default());
+        assert!(!alloc::format!("{findings:?}").contains("add a disk"), "{findings:?}");
+    }
+    assert_eq!(cluster.apis[0].upkeep().unwrap().audited.unwrap().tally.short, 0);
 }
 
 /// The catalog may have been reset to an older state without anyone noticing.

@@ -239,21 +239,14 @@ impl Shared {
             return;
         }
         for id in comparison.wrong.iter().map(|(copy, _)| *copy).collect::<BTreeSet<_>>() {
-            let Some(copy) = state.copies.get(&id) else { continue };
             let units = comparison.wrong.iter().filter(|(copy, _)| *copy == id).map(|(_, unit)| unit);
             let write = |unit: &Range<usize>| Step::Write {
                 offset: span.offset + unit.start as u64,
                 data: comparison.best[unit.clone()].to_vec(),
             };
             let mut steps: Vec<Step> = units.map(write).collect();
-            let pages = steps.len();
-            tracing::warn!(
-                pages,
-                "a damaged page of the catalog in {} was repaired from another copy",
-                copy.files.label
-            );
-            state.repairs.repaired_pages += pages as u64;
-            steps.push(Step::Sync);
+            let pages = steps.len() as u64;
+            steps.extend([Step::Sync, Step::ReportRepair { pages }]);
             self.send_to(state, &[id], span.part, steps);
         }
     }

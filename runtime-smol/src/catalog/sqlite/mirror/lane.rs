@@ -31,6 +31,10 @@ pub(super) enum Step {
     },
     MarkFilled,
     MarkDamaged,
+    /// Reports that the earlier steps of the batch have repaired this many pages. It is not reached if one of them fails.
+    ReportRepair {
+        pages: u64,
+    },
 }
 
 /// Steps that are handed to the lanes together.
@@ -148,6 +152,12 @@ impl Worker {
             }),
             Step::MarkFilled => self.change_position(|position| position.is_filled = true),
             Step::MarkDamaged => self.change_position(|position| position.is_damaged = true),
+            Step::ReportRepair { pages } => {
+                let label = &self.copy.label;
+                tracing::warn!(pages, "a damaged page of the catalog in {label} was repaired from another copy");
+                self.shared.state().repairs.repaired_pages += pages;
+                Ok(())
+            }
         }
     }
 

@@ -190,7 +190,11 @@ impl Shared {
                 self.lengths[part].store(*length, Ordering::Release);
                 *length..u64::MAX
             }
-            Step::Sync | Step::SetGeneration { .. } | Step::MarkFilled | Step::MarkDamaged => {
+            Step::Sync
+            | Step::SetGeneration { .. }
+            | Step::MarkFilled
+            | Step::MarkDamaged
+            | Step::ReportRepair { .. } => {
                 unreachable!("these do not change the file")
             }
         };

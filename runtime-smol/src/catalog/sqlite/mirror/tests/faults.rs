@@ -76,8 +76,19 @@ fn a_flipped_bit_in_a_database_file_is_read_from_another_member_and_repaired() {
     bench.machine.flip_bit(0, DATABASE, IN_FIRST_PAGE);
     bench.assert_contents();
     bench.await_content(0, DATABASE, &intact);
-    assert!(bench.mirror.status().repaired_pages > 0);
+    wait_until("the repair is reported", || bench.mirror.status().repaired_pages > 0);
     assert_eq!(bench.mirror.status().dropped_copies, 0);
+}
+
+#[test]
+fn a_repair_whose_write_fails_is_not_reported() {
+    let bench = Bench::new(2, 2);
+    assert!(checkpoint(&bench.writer, "TRUNCATE").unwrap());
+    bench.machine.flip_bit(0, DATABASE, IN_FIRST_PAGE);
+    bench.machine.set_trap(Trap { activity: Activity::Checkpoint, changes_before: 0, ending: Ending::Kill });
+    let _may_meet_the_trap = bench.mirror.file().scrub();
+    wait_until("the write of the repair has failed", || !bench.machine.is_running());
+    assert_eq!(bench.mirror.status().repaired_pages, 0);
 }
 
 #[test]
