@@ -123,7 +123,7 @@ impl Told {
 }
 
 /// Whether the catalog answers, and lists no copy on this server.
-async fn has_no_copies(engine: &Engine<Node>, server: &ServerAddress) -> bool {
+pub(super) async fn has_no_copies(engine: &Engine<Node>, server: &ServerAddress) -> bool {
     engine.own.query(query::blobs(Some(server.clone()), None, 1)).await.is_ok_and(|blobs| blobs.is_empty())
 }
 

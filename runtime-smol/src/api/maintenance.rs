@@ -11,6 +11,7 @@ use lode_core::http::refusal::Refusal;
 use lode_core::routes::maintenance::{Maintenance, MaintenanceResource, replaced_in};
 use serde_json::Value;
 
+use super::departures::has_no_copies;
 use super::node::Node;
 use super::{drain, forget};
 use crate::http::client::{HttpClient, Request};
@@ -70,6 +71,9 @@ pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result
             }
             if let Some(running) = report.get_mut("running").filter(|_| is_checking) {
                 *running = true.into();
+            }
+            if resource.work == Maintenance::Drain && report["blobs"] != 0 && has_no_copies(engine, server).await {
+                report["only_unlisted"] = true.into();
             }
             Reply::json(StatusCode::Ok, &report)
         }

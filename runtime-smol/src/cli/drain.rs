@@ -21,6 +21,10 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// After this long without progress, the user is told what may be the reason.
 const STALL_WARNING_AFTER: Duration = Duration::from_secs(15);
 
+/// After this long without progress, blobs that the catalog does not list are taken to stay. It covers a sweep of the disk, and
+/// two rounds of the garbage collection.
+const UNLISTED_TIMEOUT: Duration = Duration::from_secs(90);
+
 /// The response of a data server to `/drain`.
 #[derive(Debug, Clone, Copy, Deserialize, Serialize)]
 struct Report {
@@ -32,6 +36,9 @@ struct Report {
     blobs: u64,
     /// How many objects it holds that were stored without a catalog. Draining does not move these.
     objects: u64,
+    /// Whether the catalog lists none of the remaining blobs as a version. Only an API server can tell.
+    #[serde(default, skip_serializing)]
+    only_unlisted: bool,
 }
 
 #[derive(Serialize)]
@@ -90,6 +97,7 @@ async fn drain_until_empty(data_server: &DataServer<'_>, output: Output) -> Resu
     let progress = Counting::new(output, &format!("draining {server}"), report.blobs, "blobs");
     let mut fewest_blobs = report.blobs;
     let mut last_progress = Instant::now();
+    let mut last_listed = Instant::now();
     let mut has_warned = false;
     while report.blobs > 0 {
         Timer::after(POLL_INTERVAL).await;
@@ -98,18 +106,23 @@ async fn drain_until_empty(data_server: &DataServer<'_>, output: Output) -> Resu
         if report.blobs < fewest_blobs {
             fewest_blobs = report.blobs;
             last_progress = Instant::now();
-        } else if !has_warned && last_progress.elapsed() >= STALL_WARNING_AFTER {
+        } else if !has_warned && !report.only_unlisted && last_progress.elapsed() >= STALL_WARNING_AFTER {
             has_warned = true;
             progress.remark(&format!(
                 "no data has moved off {server} for {} seconds. Each copy or shard needs its own disk (six with 4+2). If too \
                  few disks would remain, add a disk, or lower the redundancy with `lode redundancy set`. If only two would \
                  remain, also restart the server with `--copies 2`, because Lode's own records otherwise need three. \
-                 Damaged data cannot move: delete what `lode unreadable` lists, and wait up to two hours for its removal",
+                 Damaged data cannot move: delete what `lode unreadable` lists",
                 STALL_WARNING_AFTER.as_secs()
             ));
         }
         if !report.draining {
             return Err(cancelled(server));
+        }
+        if !report.only_unlisted {
+            last_listed = Instant::now();
+        } else if last_listed.max(last_progress).elapsed() >= UNLISTED_TIMEOUT {
+            return Err(Failure::UnlistedBlobsLeft { server: server.clone(), blobs: report.blobs });
         }
     }
     Ok(report)

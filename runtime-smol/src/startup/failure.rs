@@ -73,6 +73,14 @@ pub(crate) enum Failure {
          them and store them again before you stop the server"
     )]
     ObjectsLeft { server: ServerAddress, objects: u64 },
+    /// A draining data server holds blobs that the catalog does not know, so Lode can neither move nor delete them yet.
+    #[error(
+        "all objects have left {server}, but it still holds blobs that the catalog does not list ({blobs}). They may be from failed \
+         uploads, from another catalog, or from a time that a recovery has missed, so Lode keeps them. If `lode status` asks \
+         for a recovery, do that first. To remove the disk anyway, stop its data server or restart the server without its \
+         directory, and run `lode forget {server}`. The disk then still holds these blobs and the store's secrets"
+    )]
+    UnlistedBlobsLeft { server: ServerAddress, blobs: u64 },
     /// A data server is not forgotten, because of what it may hold.
     #[error("{0}. Nothing was changed: bring the missing data servers back, or accept the loss with --force")]
     WouldLose(String),
@@ -165,6 +173,7 @@ impl Failure {
             Self::Changed { .. } => "changed",
             Self::Local { .. } => "local_io",
             Self::ObjectsLeft { .. } => "objects_left",
+            Self::UnlistedBlobsLeft { .. } => "unlisted_blobs_left",
             Self::WouldLose(_) => "would_lose",
             Self::DamageFound { .. } => "damage_found",
             Self::ObjectsLost => "objects_lost",
@@ -210,6 +219,7 @@ impl Failure {
             Self::InvalidResponse(_)
             | Self::Local { .. }
             | Self::ObjectsLeft { .. }
+            | Self::UnlistedBlobsLeft { .. }
             | Self::WouldLose(_)
             | Self::Cancelled(_)
             | Self::Unhealthy(_)

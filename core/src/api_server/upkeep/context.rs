@@ -262,6 +262,11 @@ impl<'a> UpkeepContext<'a> {
         self.live(server).is_some_and(|member| !member.is_draining())
     }
 
+    /// Whether this server is being drained, and has not left the cluster yet.
+    pub(super) fn is_draining(&self, server: &ServerAddress) -> bool {
+        self.live(server).is_some_and(Member::is_draining) && !self.membership.is_forgotten(server)
+    }
+
     /// Whether to ask this server. A sick one is not asked, because all others would have to wait for it.
     pub(super) fn is_asked(&self, server: &ServerAddress) -> bool {
         self.live(server).is_some() && self.membership.trust(self.now, server) != Trust::Sick

@@ -5,6 +5,7 @@ use core::time::Duration;
 
 use super::Tasks;
 use super::context::UpkeepContext;
+use super::state::DrainSweeps;
 use super::task::Task;
 use super::telling::Telling;
 use crate::base::address::ServerAddress;
@@ -13,6 +14,8 @@ use crate::redundancy::placement::domains::Domains;
 
 /// How long a member may report damage before it is looked at again. The pauses then double.
 const DAMAGE_PAUSE: Duration = Duration::from_secs(20);
+/// The shortest pause between two sweeps of a draining member. The pauses then double.
+const DRAIN_SWEEP_PAUSE: Duration = Duration::from_secs(20);
 
 impl Tasks {
     /// A data server was removed from the members because its heartbeats stopped.
@@ -25,6 +28,7 @@ impl Tasks {
             None => self.check.figures_change(context.now),
         }
         self.telling.forget(&server);
+        context.state.drain_sweeps.remove(&server);
         context.state.damaged.remove(&server);
         if context.state.sick.forget(&server) {
             context.state.absences.expired_given_up(server);
@@ -114,6 +118,7 @@ impl Tasks {
             self.check.works(server, context.now);
         }
         self.follow_damage(server, context);
+        self.follow_drain(server, context);
         let found_since = context.membership.found_sick_since(server);
         context.state.agreement.finds(server, found_since.is_some());
         // Like a silent server, a sick one gets some time to recover before all blobs are counted without it.
@@ -140,6 +145,25 @@ impl Tasks {
         if context.state.sick.gives_up(server, context.membership.len(), word) {
             self.check.schedule_server(server.clone());
             self.check.figures_change(context.now);
+        }
+    }
+
+    /// A drain moves the copies that the catalog lists. Only a sweep finds the others, such as those on a disk that was away
+    /// while the catalog was rebuilt.
+    fn follow_drain(&mut self, server: &ServerAddress, context: &mut UpkeepContext<'_>) {
+        if !context.is_draining(server) {
+            context.state.drain_sweeps.remove(server);
+            return;
+        }
+        if context.state.queue.has_repairs() || !self.check.has_checked_servers() {
+            return;
+        }
+        let now = context.now;
+        let sweeps =
+            context.state.drain_sweeps.entry(server.clone()).or_insert(DrainSweeps { first_at: now, next_at: now });
+        if sweeps.next_at <= now {
+            sweeps.next_at = now + (now - sweeps.first_at).max(DRAIN_SWEEP_PAUSE);
+            self.sweep.schedule_server(server.clone());
         }
     }
 

@@ -73,10 +73,19 @@ pub(in crate::api_server) struct UpkeepState {
     pub(super) calm_since: Option<Instant>,
     /// For each member with damaged blobs: since when it has them, and when to look at them again.
     pub(super) damaged: BTreeMap<ServerAddress, (Instant, Instant)>,
+    /// The draining members that were swept since their listed copies have left.
+    pub(super) drain_sweeps: BTreeMap<ServerAddress, DrainSweeps>,
     /// The process of each data server when its blobs were last checked.
     pub(super) processes: BTreeMap<ServerAddress, Incarnation>,
     pub(super) backoff: Backoff,
     pub(super) counters: UpkeepCounters,
+}
+
+/// When a draining server was first swept, and when it is swept again.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct DrainSweeps {
+    pub(super) first_at: Instant,
+    pub(super) next_at: Instant,
 }
 
 /// How far the catalog can be relied on.
@@ -94,6 +103,8 @@ pub(super) enum CatalogTrust {
 pub(super) enum News {
     /// Nobody waits for the copies on this server any more.
     GivenUp(ServerAddress),
+    /// The catalog may list further copies on this server.
+    DrainingServerSwept(ServerAddress),
     SettingsChanged,
     /// Shards of another code were met.
     NewCode,
@@ -153,6 +164,7 @@ impl UpkeepState {
             trust: CatalogTrust::None,
             calm_since: None,
             damaged: BTreeMap::new(),
+            drain_sweeps: BTreeMap::new(),
             processes: BTreeMap::new(),
             check_writes: BTreeSet::new(),
             backoff: Backoff::default(),

@@ -6,6 +6,7 @@
 //! | resting     | the deadline has passed                  | listing; registering first, if that was not done yet |
 //! | registering | the catalog has registered the server    | resting                                              |
 //! | listing     | the page has blobs to check              | judging                                              |
+//! | listing     | a draining server has young blobs        | noting; then as for the other blobs of the page      |
 //! | listing     | the page has no blobs to check           | resting                                              |
 //! | listing     | the data server fails                    | resting, then the next data server                   |
 //! | judging     | the catalog knows all blobs              | settling                                             |
@@ -22,6 +23,9 @@
 //! registers before each sweep. If a blob was a version once and is garbage now, the catalog records its holder, and
 //! the next collection removes it. Young blobs are left alone, because their upload may be about to be committed.
 //! Nothing depends on the exact age, since a settled blob can no longer be committed.
+//!
+//! A drain cannot wait until young blobs are old enough. So the catalog only notes that the draining server holds them, which
+//! prevents no commit. Copies of versions are then moved, and garbage is collected. Blobs that the catalog does not know stay.
 //!
 //! A shard shares the fate of its whole blob. The catalog is told the id of that, and the shard as part of the holder.
 //!
@@ -63,6 +67,7 @@ use crate::base::time::Instant;
 use crate::catalog::BlobOutcome;
 use crate::catalog::interface::{Answer, BlobAnswer, BlobRequest, Request, ServerAnswer, ServerRequest};
 use crate::catalog::stale::CatalogId;
+use crate::catalog::upkeep::RepairStep;
 use crate::cluster::inventory::{FullPage, InventoryEntry, InventoryPage};
 use crate::http::transfer::TransferFailure;
 use crate::object::BlobId;
@@ -116,13 +121,9 @@ enum Step {
     },
     Registering,
     Listing,
-    /// The catalog judges these blobs of the page that begins `after` a blob, and is followed by the `next`.
-    Judging {
-        server: ServerAddress,
-        blobs: Vec<InventoryEntry>,
-        after: Option<BlobId>,
-        next: Option<BlobId>,
-    },
+    /// The catalog notes the holder of the young blobs of a page. The others are judged afterwards.
+    Noting(DueBlobs),
+    Judging(DueBlobs),
     /// The `known` blobs are settled afterwards, with their holder.
     Inquiring {
         server: ServerAddress,
@@ -134,6 +135,15 @@ enum Step {
         rest: Found,
     },
     Confirming,
+}
+
+/// The blobs of a page that are old enough to be judged. The page begins `after` a blob, and is followed by the `next`.
+#[derive(Debug, Clone)]
+struct DueBlobs {
+    server: ServerAddress,
+    blobs: Vec<InventoryEntry>,
+    after: Option<BlobId>,
+    next: Option<BlobId>,
 }
 
 /// The ids of whole blobs, by what a server has of them: a shard, or a copy.
@@ -212,7 +222,9 @@ impl Task for Sweep {
             }
             Some((server, after)) if context.is_asked(&server) => {
                 if after.is_none() {
-                    context.pass_begins(Duty::Sweep(server.clone()), self.period(context) / 2);
+                    // An earlier sweep may have skipped the young blobs.
+                    let max_age = if context.is_draining(&server) { Duration::ZERO } else { self.period(context) / 2 };
+                    context.pass_begins(Duty::Sweep(server.clone()), max_age);
                 }
                 context.list_blobs(Self::ID, server.clone(), after);
                 self.at = Some((server, after));
@@ -234,7 +246,9 @@ impl Task for Sweep {
                 self.protect_forgotten_versions(&holder, outcomes, context);
                 self.settle(holder.server, rest, context);
             }
-            (Step::Judging { server, blobs, after, next }, Ok(Answer::Blob(BlobAnswer::Settled(outcomes)))) => {
+            (Step::Noting(due), Ok(_)) => self.judge(due, context),
+            (Step::Judging(due), Ok(Answer::Blob(BlobAnswer::Settled(outcomes)))) => {
+                let DueBlobs { server, blobs, after, next } = due;
                 let kept = outcomes.iter().filter(|(_, outcome)| matches!(outcome, BlobOutcome::Kept(_)));
                 self.versions = kept.map(|(blob, _)| *blob).collect();
                 let stored =
@@ -267,7 +281,8 @@ impl Task for Sweep {
                 Step::Resting { .. }
                 | Step::Registering
                 | Step::Listing
-                | Step::Judging { .. }
+                | Step::Noting(_)
+                | Step::Judging(_)
                 | Step::Inquiring { .. }
                 | Step::Settling { .. }
                 | Step::Confirming,
@@ -344,6 +359,9 @@ impl Sweep {
                 set_aside_bytes: bytes,
                 foreign_copies: self.foreign.on(&server),
             });
+            if context.is_draining(&server) {
+                context.tell(News::DrainingServerSwept(server.clone()));
+            }
             context.pass_ends(&Duty::Sweep(server), Some(findings));
         }
         for (server, turn) in core::mem::take(&mut self.turns) {
@@ -395,21 +413,36 @@ impl Sweep {
             self.ending = Some(server.clone());
         }
         let belongs = |blob: &BlobId| self.uploaders.as_ref().is_some_and(|known| known.contains(&blob.uploader()));
-        let is_due = |entry: &InventoryEntry| {
-            let is_protected = context.state.last_commits.protects(context.now, &server, entry.age);
-            entry.age >= context.state.config.garbage_age && belongs(&entry.blob) && !is_protected
+        let is_protected =
+            |entry: &InventoryEntry| context.state.last_commits.protects(context.now, &server, entry.age);
+        let ours = page.blobs.into_iter().filter(|entry| belongs(&entry.blob) && !is_protected(entry));
+        let (blobs, young): (Vec<_>, Vec<_>) = ours.partition(|entry| entry.age >= context.state.config.garbage_age);
+        let due = DueBlobs { server, blobs, after, next: page.next };
+        if young.is_empty() || !context.is_draining(&due.server) {
+            return self.judge(due, context);
+        }
+        let note = |entry: &InventoryEntry| {
+            let (blob, shard) = entry.blob.split_shard();
+            let holder = Holder { server: due.server.clone(), shard };
+            (blob, RepairStep::Note { held: alloc::vec![holder.entry()], gone: Vec::new() })
         };
-        let blobs: Vec<_> = page.blobs.into_iter().filter(is_due).collect();
-        if blobs.is_empty() {
-            return self.settle(server, Found::new(), context);
+        let request = BlobRequest::Repairs { by: context.ids.incarnation(), steps: young.iter().map(note).collect() };
+        context.ask_catalog(Self::ID, Request::Blob(request));
+        self.step = Step::Noting(due);
+    }
+
+    /// Asks the catalog which of these blobs belong to versions.
+    fn judge(&mut self, due: DueBlobs, context: &mut UpkeepContext<'_>) {
+        if due.blobs.is_empty() {
+            return self.settle(due.server, Found::new(), context);
         }
         // Settling them without a holder prevents a later commit, but does not have them collected.
-        let whole: BTreeSet<_> = blobs.iter().map(|entry| entry.blob.split_shard().0).collect();
+        let whole: BTreeSet<_> = due.blobs.iter().map(|entry| entry.blob.split_shard().0).collect();
         context.ask_catalog(
             Self::ID,
             Request::Blob(BlobRequest::Settle { blobs: whole.into_iter().collect(), held_on: None }),
         );
-        self.step = Step::Judging { server, blobs, after, next: page.next };
+        self.step = Step::Judging(due);
     }
 
     /// The data server has described the blobs of the page.

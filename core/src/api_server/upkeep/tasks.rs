@@ -217,7 +217,7 @@ impl Tasks {
     fn hear(&mut self, news: News, context: &mut UpkeepContext<'_>) {
         let now = context.now;
         match news {
-            News::GivenUp(server) => self.check.schedule_server(server),
+            News::GivenUp(server) | News::DrainingServerSwept(server) => self.check.schedule_server(server),
             News::SettingsChanged => self.check.start_over(now),
             News::NewCode => self.check.code_was_found(now),
             News::Tombstones(paths, blobs) => self.tombstones = Tombstones { paths, blobs },

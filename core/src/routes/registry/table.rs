@@ -9,7 +9,7 @@ type Answers = &'static [(u16, &'static str)];
 
 const VERSION: Parameters = &[("version", "The number of a version; by default the current one.")];
 const NO_SERVER: (u16, &str) = (404, "`no_such_server`: there is no such data server.");
-const DRAINED: (u16, &str) = (200, "`{draining, kept, blobs, objects}`: what the server still has.");
+const DRAINED: (u16, &str) = (200, "`{draining, kept, blobs, objects, only_unlisted}`: what the server still has.");
 const DRAIN: Answers = &[DRAINED, NO_SERVER];
 const NO_DRAIN: (u16, &str) =
     (409, "`needed_for_undo`: a bucket with an undo window needs the server; or `change_under_way`.");

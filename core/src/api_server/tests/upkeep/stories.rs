@@ -547,3 +547,19 @@ fn tasks_tell_their_state_their_progress_and_their_last_error() {
     cluster.pass(MINUTE / 2);
     assert!(task(&cluster, "garbage collection").last_error.unwrap().1.contains("it was restarted"));
 }
+
+/// That happens to a disk that was away while the catalog was rebuilt.
+#[test]
+fn a_drain_removes_young_copies_that_the_catalog_does_not_list_but_spares_unknown_ones() {
+    let mut cluster = rarely_audited(4);
+    let replaced = cluster.put("a", &[2, 3, 4]);
+    let current = cluster.put("a", &[2, 3, 4]);
+    let uncommitted = cluster.upload(&[1]);
+    let now = cluster.now;
+    cluster.disks.get_mut(&address(1)).unwrap().extend([(replaced, now), (current, now)]);
+    cluster.pass(MINUTE);
+    cluster.drained.insert(address(1));
+    cluster.pass(MINUTE);
+    assert!(cluster.disks[&address(1)].keys().eq([&uncommitted]), "{:?}", cluster.disks);
+    assert_eq!(cluster.holders(current), [2, 3, 4].map(address));
+}
