@@ -524,6 +524,7 @@ impl Machine for DataServer {
             self.heartbeat.hurry(now);
         }
         let first = effects.len();
+        let was_undamaged = self.damaged.is_empty();
         match input {
             DataInput::DeadlineReached => {}
             DataInput::Bus(event) => self.bus_event(now, event, effects),
@@ -545,6 +546,10 @@ impl Machine for DataServer {
             DataInput::FilesFound { find, outcome } => self.files_found(now, find, outcome, effects),
             DataInput::PartRead { read, outcome } => self.part_scrubbed(now, read, outcome, effects),
             DataInput::SpaceMeasured { measurement, outcome } => self.space_measured(now, measurement, outcome),
+        }
+        // A repair may begin at once, and must be able to tell a damaged copy from a missing one.
+        if was_undamaged && !self.damaged.is_empty() {
+            self.heartbeat.hurry(now);
         }
         effects.extend(self.damaged.take_changes());
         self.note_disk_work(now, first, effects);

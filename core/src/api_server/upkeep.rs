@@ -215,11 +215,13 @@ impl Upkeep {
 
     /// Schedules removing the copies of a version that a client has replaced or removed.
     pub(super) fn displace(&mut self, garbage: Garbage) {
+        self.tasks.check.blob_is_garbage(garbage.blob);
         self.tasks.displaced.add(Named { garbage, by: self.state.last_commits.catalog() });
     }
 
     /// The same once the change log has the awaited entry.
     pub(super) fn displace_once_logged(&mut self, now: Instant, garbage: Garbage, awaited: AwaitedEntry) {
+        self.tasks.check.blob_is_garbage(garbage.blob);
         self.tasks.displaced.add_once_logged(now, Named { garbage, by: self.state.last_commits.catalog() }, awaited);
     }
 

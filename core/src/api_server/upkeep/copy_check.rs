@@ -346,6 +346,11 @@ impl CopyCheck {
         }
     }
 
+    /// A client has replaced or removed the version with this blob. If it lacked copies, that no longer counts.
+    pub(super) fn blob_is_garbage(&mut self, blob: BlobId) {
+        self.censuses().for_each(|census| census.correct(blob, None));
+    }
+
     /// The figures of the last count and of the running one.
     fn censuses(&mut self) -> impl Iterator<Item = &mut Census> {
         let last = self.last.as_mut().map(|(last, _)| last);

@@ -49,7 +49,8 @@
 //! If a listed holder says that it has no copy, it may have a damaged one. Once there are enough undamaged copies, its
 //! copy is retired and removed like a superfluous one. Otherwise the server could forget about the damage at a restart,
 //! and the copy would count again. But if the blob cannot be read, such a holder stays listed if its whole disk has failed. That
-//! disk may only be unplugged, and the list tells `lode forget` what is lost with it.
+//! disk may only be unplugged, and the list tells `lode forget` what is lost with it. A holder that reports damage stays listed, too,
+//! so that its copy is removed when a client deletes or replaces the object.
 
 mod judge;
 mod known;
@@ -665,8 +666,11 @@ impl Repair {
 
     fn ends(&self, progress: Progress, context: &mut UpkeepContext<'_>) -> Progress {
         let is_readable = self.known.is_readable();
-        let stays_listed =
-            |entry: &&ServerAddress| !is_readable && context.has_failed_disk(&Holder::from_entry(entry).server);
+        let stays_listed = |entry: &&ServerAddress| {
+            let server = Holder::from_entry(entry).server;
+            let reports_damage = context.live(&server).is_some_and(|member| member.damaged_blobs() > 0);
+            !is_readable && (reports_damage || context.has_failed_disk(&server))
+        };
         let gone: Vec<_> = self.known.spoilt().iter().filter(|entry| !stays_listed(entry)).cloned().collect();
         let told = &mut context.state.outbox.told;
         if !gone.is_empty() {

@@ -141,19 +141,7 @@ impl Judge<'_> {
                 "Delete objects, or other files on it, or add a disk.",
             );
         }
-        if let blobs @ 1.. = member.warnings.rotten_blobs.max(member.damaged_blobs()) {
-            let summary =
-                format!("{name} has {}.", counted(blobs, "damaged copy or shard", "damaged copies or shards"));
-            let mending = if self.server.membership.len() > 1 {
-                format!("They are rebuilt from the other disks. Run `lode scrub {server}` until it finds no more.")
-            } else {
-                "No other disk has them: run `lode unreadable`, and upload the listed objects again. The damaged \
-                 copies are removed within an hour or two."
-                    .into()
-            };
-            let remedy = format!("{mending} If new damage keeps appearing, replace the disk.");
-            self.find_on(on, Cause::DiskRots, Warning, &summary, &remedy);
-        }
+        self.damage(server, member);
         if member.warnings.lost_bytes > 0 {
             self.truncated(server, member.warnings.lost_bytes);
         }
@@ -174,6 +162,33 @@ impl Judge<'_> {
                 "Leave it running until it is empty. If too few disks would remain for the redundancy setting, add a disk.",
             );
         }
+    }
+
+    fn damage(&mut self, server: &ServerAddress, member: &Member) {
+        let found = member.warnings.rotten_blobs.max(member.damaged_blobs());
+        if found == 0 {
+            return;
+        }
+        let name = self.name(server);
+        let has =
+            |blobs| format!("{name} has {}.", counted(blobs, "damaged copy or shard", "damaged copies or shards"));
+        let (severity, summary, advice) = if self.server.membership.len() > 1 {
+            // Repairs hide the damage, so the warning outlasts them.
+            let advice = format!(
+                "They are rebuilt from the other disks, or removed with their objects. Run `lode scrub {server}` until it \
+                 finds no more."
+            );
+            (Warning, has(found), advice)
+        } else if member.damaged_blobs() > 0 {
+            let advice = "No other disk has them: run `lode unreadable`, and upload the listed objects again or delete them. \
+                 Old versions keep their damaged copies until they expire.";
+            (Warning, has(member.damaged_blobs()), advice.to_string())
+        } else {
+            let advice = format!("Run `lode scrub {server}`, which clears this notice if it finds no damage.");
+            (Notice, format!("{name} has returned damaged data, which has since been removed."), advice)
+        };
+        let remedy = format!("{advice} If new damage keeps appearing, replace the disk.");
+        self.find_on(Some(server), Cause::DiskRots, severity, &summary, &remedy);
     }
 
     fn truncated(&mut self, server: &ServerAddress, lost_bytes: u64) {

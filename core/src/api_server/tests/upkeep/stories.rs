@@ -92,9 +92,20 @@ fn a_failed_disk_stays_listed_as_the_holder_of_an_unreadable_blob() {
     let mut cluster = calm(4);
     let blob = cluster.put("a", &[1, 2, 3]);
     cluster.broken.insert(address(2));
-    cluster.damaged = [1, 2, 3].map(|number| (address(number), blob)).into();
+    cluster.disks.values_mut().for_each(|disk| _ = disk.remove(&blob));
     cluster.pass(3 * MINUTE);
     assert_eq!(cluster.kept()[0].holders, [address(2)]);
+}
+
+#[test]
+fn the_damaged_copies_of_an_unreadable_blob_go_when_it_is_replaced() {
+    let mut cluster = rarely_audited(3);
+    let blob = cluster.put("a", &[1, 2, 3]);
+    cluster.damaged = [1, 2, 3].map(|number| (address(number), blob)).into();
+    cluster.pass(MINUTE);
+    cluster.put("a", &[1, 2, 3]);
+    cluster.pass(MINUTE);
+    assert!(cluster.holders(blob).is_empty() && cluster.damaged.is_empty());
 }
 
 /// One copy is wanted, but servers 1 and 2 both have one.
