@@ -2,10 +2,11 @@
 
 import json
 import os
+import re
 import unittest
 
 from botocore.exceptions import ClientError
-from harness import IS_ALL, Store
+from harness import IS_ALL, Store, until
 from postgres import Cluster, database
 
 MARK = b"this will be corrupted"
@@ -59,6 +60,28 @@ class Unreadable(unittest.TestCase):
 
     def test_a_corrupt_only_copy_and_a_corrupt_part(self):
         self.check_corruption(Store())
+
+    @unittest.skipUnless(IS_ALL, "waits for the first copy check")
+    def test_the_warning_ends_with_the_damaged_objects(self):
+        store = Store("disk", "--buckets", "photos")
+        self.addCleanup(store.kill)
+        for key, body in [("replaced", MARK), ("deleted", MARK + bytes(2 << 20)), ("intact", b"intact")]:
+            store.s3.put_object(Bucket="photos", Key=key, Body=body)
+        store.stop()
+        corrupt(store)
+        store.start()
+        disk = json.loads(store.lode("status", "--json"))["data_servers"][0]["address"]
+        self.assertIn("2 damaged", store.lode("scrub", disk, status=1))
+
+        def status() -> str:
+            return store.lode("status")
+
+        until("the copy check misses the objects", lambda: "Some data cannot be read" in status())
+        until("their repairs have ended", lambda: "cannot be repaired now" in status())
+        store.s3.put_object(Bucket="photos", Key="replaced", Body=b"from a backup")
+        store.s3.delete_object(Bucket="photos", Key="deleted")
+        until("only a notice is left", lambda: not re.search("WARNING|CRITICAL", status()))
+        self.assertIn("has since been removed", status())
 
     def test_a_missing_encryption_key(self):
         store = Store("disk", "--buckets", "photos")

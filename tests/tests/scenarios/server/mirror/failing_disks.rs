@@ -79,9 +79,6 @@ fn kill_and_replace(store: &OneMachine, disks: &mut Vec<Ext4>, progress: &Progre
 
 /// These tests limit how long a request and the filling of a new disk may take, so they need the machine for themselves.
 /// `tests/run` finds them by the name of this module.
-///
-/// A copy check that overlaps the repairs cannot confirm that a disk is filled. The pause before the next check is ten times the
-/// duration of the last one. On a busy machine, that pause can be longer than [`OneMachine::await_filled`] waits.
 mod alone {
     use lode_tests::verdict::Judged as _;
 
