@@ -18,6 +18,7 @@ mod node;
 mod opening;
 mod owner;
 mod receive;
+mod request_body;
 mod send;
 mod serve;
 

@@ -4,6 +4,7 @@
 
 pub mod audit;
 pub(crate) mod data_client;
+pub(crate) mod documents;
 pub(crate) mod engine;
 pub(crate) mod metrics;
 pub(crate) mod questions;

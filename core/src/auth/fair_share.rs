@@ -7,16 +7,19 @@
 //! | requests | [`RequestShares`] | the client with the most requests loses its newest one |
 //! | connections | [`ConnectionShares`] | the address with the most connections loses its oldest idle one |
 //! | memory for bodies | [`MemoryShares`] | a client gets no more than it leaves for the others |
+//! | memory for documents | [`DocumentShares`] | the same; documents wait, and stalled clients lose theirs |
 //!
 //! A *slot* is the capacity for one request or one connection. The type `T` is whatever the runtime needs to abort that request
 //! or to close that connection. Taking or releasing a slot costs one lookup. Only a shortage requires a pass over all clients.
 
+mod documents;
 #[cfg(test)]
 mod tests;
 
 use alloc::collections::BTreeMap;
 use core::net::IpAddr;
 
+pub use self::documents::{DOCUMENT_WAIT, DocumentPace, DocumentShares, DocumentTicket, FREE_DOCUMENT_BYTES};
 use crate::auth::access_key::KeyId;
 use crate::auth::failed_logins::client_network;
 

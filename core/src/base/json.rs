@@ -21,6 +21,7 @@
 pub(crate) mod field_tests;
 mod forms;
 pub(crate) mod lenient;
+mod shape;
 
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
@@ -33,6 +34,7 @@ use serde::{Deserialize, Deserializer, Serialize, forward_to_deserialize_any};
 use serde_json::{Map, Value};
 
 pub(crate) use self::forms::{Extensible, Object, Text, array_struct, present};
+pub(crate) use self::shape::{Excess, check_shape};
 
 /// Parses JSON text.
 pub(crate) fn parse(text: &str) -> Result<Value, FieldError> {

@@ -326,6 +326,9 @@ impl Admin<'_> {
 
     /// Parses the body as a JSON object. The error does not quote the body, which may contain a secret.
     fn json(&self) -> Result<Value, Failure> {
+        const MAX_OBJECTS: usize = 10_000;
+        json::check_shape(&self.body, MAX_OBJECTS)
+            .map_err(|excess| Failure::invalid(format!("The body has {}.", excess.limit)))?;
         serde_json::from_slice(&self.body)
             .ok()
             .filter(Value::is_object)

@@ -250,6 +250,12 @@ pub struct DiskFacts {
 pub trait RequestBody: Send {
     /// Reads the next bytes. Returns 0 only at the end, or if `into` is empty. The error is the one for the client.
     fn read<'a>(&'a mut self, into: &'a mut [u8]) -> BoxFuture<'a, Result<usize, S3Error>>;
+
+    /// Waits until the server has memory for a document of this length, which is read next. The memory stays reserved until the
+    /// response is ready, or the content of an object begins. Short documents do not ask. By default, there is no limit.
+    fn reserve_document(&mut self, _bytes: usize) -> BoxFuture<'_, Result<(), S3Error>> {
+        Box::pin(ready(Ok(())))
+    }
 }
 
 /// Makes the head of the response that sends a version.

@@ -10,6 +10,7 @@ use super::cause::cause_of;
 use super::policy::Details;
 use super::{Action, Context, Exchange, Note, Permit, Proof, ReceivedBody, Reply, Request, Service};
 use crate::api_server::messages::versions::NewVersion;
+use crate::auth::fair_share::FREE_DOCUMENT_BYTES;
 use crate::http::conditions::Conditions;
 use crate::object::event::Source;
 use crate::object::{Bucket, ObjectPath};
@@ -17,7 +18,7 @@ use crate::s3::acl::{Acl, CannedAcl};
 use crate::s3::call::{Call, ObjectOperation};
 use crate::s3::encryption::Wanted;
 use crate::s3::error::{ErrorCode, S3Error};
-use crate::s3::form::{self, Form, FormFile, FormReader, Policy, Success};
+use crate::s3::form::{self, Form, FormFile, FormReader, MAX_FIELDS_BYTES, Policy, Success};
 use crate::s3::request::RequestHead;
 use crate::s3::signature::{FormClaim, Payload};
 use crate::s3::upload::UploadHeaders;
@@ -99,6 +100,7 @@ impl Service {
 async fn read_fields(request: &Request<'_>, exchange: &mut dyn Exchange) -> Result<(Form, FormFile), S3Error> {
     let mut reader = FormReader::new(&request.head)?;
     let mut buffer = vec![0; 16 * 1024];
+    let mut received_bytes = 0;
     loop {
         let count = exchange.read(&mut buffer).await?;
         if let Some(begun) = reader.take(buffer.get(..count).unwrap_or_default())? {
@@ -107,6 +109,10 @@ async fn read_fields(request: &Request<'_>, exchange: &mut dyn Exchange) -> Resu
         if count == 0 {
             return Err(ErrorCode::MalformedPOSTRequest.into());
         }
+        if received_bytes <= FREE_DOCUMENT_BYTES && received_bytes + count > FREE_DOCUMENT_BYTES {
+            exchange.reserve_document(MAX_FIELDS_BYTES + buffer.len()).await?;
+        }
+        received_bytes += count;
     }
 }
 

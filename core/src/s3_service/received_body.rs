@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 
 use super::RequestBody;
+use crate::auth::fair_share::FREE_DOCUMENT_BYTES;
 use crate::http::transfer::BodyFault;
 use crate::s3::body_check::{BodyCheck, BodySums, Md5Check};
 use crate::s3::checksum::ChecksumAlgorithm;
@@ -175,15 +176,20 @@ impl ReceivedBody {
     /// Reads the whole content, which is a document.
     ///
     /// # Errors
-    /// If the content is longer than `bytes_max` or of unknown length, if it breaks off, or if it does not match the
-    /// request.
+    /// If the content is longer than `bytes_max` or of unknown length, if it breaks off, if it does not match the
+    /// request, or if the server has no memory for it.
     pub(super) async fn whole(mut self, from: &mut dyn RequestBody, bytes_max: usize) -> Result<Vec<u8>, S3Error> {
         let declared_bytes = self.declared_bytes.ok_or(ErrorCode::MissingContentLength)?;
         let content_bytes = usize::try_from(declared_bytes).ok().filter(|bytes| *bytes <= bytes_max);
         let content_bytes = content_bytes.ok_or(ErrorCode::MaxMessageLengthExceeded)?;
-        let mut content = vec![0; content_bytes + 1024];
+        let buffer_bytes = content_bytes + 1024;
+        let mut content = vec![0; buffer_bytes.min(FREE_DOCUMENT_BYTES)];
         let mut taken = 0;
         while !self.is_checked() {
+            if taken == content.len() {
+                from.reserve_document(content_bytes).await?;
+                content.resize(buffer_bytes, 0);
+            }
             taken += self.take_next(from, content.get_mut(taken..).unwrap_or_default()).await?;
         }
         content.truncate(taken);
@@ -203,6 +209,9 @@ impl ReceivedBody {
         let mut piece = vec![0; 4096];
         while !self.is_checked() {
             let count = self.take_next(from, &mut piece).await?;
+            if content.len() <= FREE_DOCUMENT_BYTES && content.len() + count > FREE_DOCUMENT_BYTES {
+                from.reserve_document(bytes_max).await?;
+            }
             content.extend(piece.iter().take(count));
             if content.len() > bytes_max {
                 return Err(ErrorCode::MaxMessageLengthExceeded.into());

@@ -32,6 +32,11 @@ pub(super) fn decoding_bytes(buffered_bytes: u64) -> u64 {
     buffered_bytes.saturating_mul(4).max(64 << 20)
 }
 
+/// The limit for all documents, beside this one for bodies. The lowest is enough for 14 of the longest XML documents.
+pub(super) fn document_bytes(buffered_bytes: u64) -> usize {
+    usize::try_from(buffered_bytes / 8).unwrap_or(usize::MAX).max(32 << 20)
+}
+
 /// Initial size of a body's buffer, unless the body is shorter.
 const FIRST_BYTES: usize = 16 << 10;
 

@@ -23,6 +23,7 @@ use crate::http::body::BodyError;
 use crate::http::server::{
     BodyWriter, ErrorSaid, Exchange, NamedObject, Operation, Outcome, RespondError, ResponseHead,
 };
+use crate::node::documents::{DocumentError, Reservation};
 use crate::node::engine::Engine;
 use crate::node::request;
 
@@ -37,15 +38,19 @@ pub(super) struct Client<'a> {
     /// Set while a response of unknown length is sent.
     writer: Option<BodyWriter>,
     place: Option<Slot<'a>>,
+    /// The memory for the document in the request's body, if that is a long one.
+    document: Option<Box<Reservation<'a>>>,
 }
 
 impl<'a> Client<'a> {
     pub(super) const fn new(engine: &'a Arc<Engine<Node>>, exchange: Box<Exchange>) -> Self {
-        Self { engine, waiting: Some(exchange), writer: None, place: None }
+        Self { engine, waiting: Some(exchange), writer: None, place: None, document: None }
     }
 
     /// Sends what is left of the response.
     pub(super) async fn finish(mut self, response: Response) {
+        // A client that does not read its response must not keep this from others.
+        self.document = None;
         let writer = match (response, self.waiting.take()) {
             (Response::Reply(reply), Some(exchange)) => {
                 unless_gone(exchange.respond(head_of(&reply.head), &reply.body).await);
@@ -65,30 +70,47 @@ impl<'a> Client<'a> {
     }
 }
 
+/// What a client is told if its body was not read.
+pub(super) fn s3_error_of(error: impl Into<DocumentError>) -> S3Error {
+    let error = error.into();
+    let code = match &error {
+        DocumentError::NoMemory | DocumentError::Stalled | DocumentError::Body(BodyError::Displaced) => {
+            ErrorCode::SlowDown
+        }
+        DocumentError::Body(BodyError::Stalled { .. } | BodyError::TooSlow { .. }) => ErrorCode::RequestTimeout,
+        DocumentError::Body(BodyError::Revoked) => ErrorCode::AccessDenied,
+        DocumentError::Body(
+            BodyError::CutShort | BodyError::Chunk(_) | BodyError::TooLarge { .. } | BodyError::Io(_),
+        ) => ErrorCode::IncompleteBody,
+    };
+    S3Error::new(code).with_message(error.to_string())
+}
+
 impl RequestBody for Exchange {
     fn read<'a>(&'a mut self, into: &'a mut [u8]) -> BoxFuture<'a, Result<usize, S3Error>> {
-        Box::pin(async {
-            self.read_body(into).await.map_err(|error| {
-                let code = match error {
-                    BodyError::Stalled { .. } | BodyError::TooSlow { .. } => ErrorCode::RequestTimeout,
-                    BodyError::Displaced => ErrorCode::SlowDown,
-                    BodyError::Revoked => ErrorCode::AccessDenied,
-                    BodyError::CutShort | BodyError::Chunk(_) | BodyError::TooLarge { .. } | BodyError::Io(_) => {
-                        ErrorCode::IncompleteBody
-                    }
-                };
-                S3Error::new(code).with_message(error.to_string())
-            })
-        })
+        Box::pin(async { self.read_body(into).await.map_err(s3_error_of) })
     }
 }
 
 impl RequestBody for Client<'_> {
     fn read<'a>(&'a mut self, into: &'a mut [u8]) -> BoxFuture<'a, Result<usize, S3Error>> {
-        match &mut self.waiting {
-            Some(exchange) => exchange.read(into),
-            None => Box::pin(async { Err(ErrorCode::IncompleteBody.into()) }),
+        match (self.waiting.as_deref_mut(), &mut self.document) {
+            (Some(exchange), None) => exchange.read(into),
+            (Some(exchange), Some(document)) => {
+                Box::pin(async move { document.read(exchange, into).await.map_err(s3_error_of) })
+            }
+            (None, _) => Box::pin(async { Err(ErrorCode::IncompleteBody.into()) }),
         }
+    }
+
+    fn reserve_document(&mut self, bytes: usize) -> BoxFuture<'_, Result<(), S3Error>> {
+        let engine = self.engine;
+        let client = self.waiting.as_deref().map(client_of);
+        Box::pin(async move {
+            let client = client.ok_or(ErrorCode::IncompleteBody)?;
+            self.document = Some(Box::new(engine.own.documents.reserve(client, bytes).await.map_err(s3_error_of)?));
+            Ok(())
+        })
     }
 }
 
@@ -107,6 +129,8 @@ impl s3_service::Exchange for Client<'_> {
     }
 
     fn receive(&mut self, new: NewVersion, body: ReceivedBody, sealing: Option<Sealing>) -> BoxFuture<'_, Stored> {
+        // The fields of a form were read, and its file may take hours.
+        self.document = None;
         let (put, mut body) = (Box::new(VersionOperation::Put(new).into()), CopiesBody::of_s3(body).encrypted(sealing));
         Box::pin(async move {
             let no_head = |_: &_| unreachable!("a PUT does not return an object");

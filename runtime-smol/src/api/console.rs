@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use http_types::{Method, StatusCode};
 use lode_core::auth::access_key::AccessKey;
+use lode_core::http::refusal::Refusal;
 use lode_core::routes::access::BasicLogin;
 use lode_core::routes::console::{LinkRequest, S3Url, Session, ended_cookie};
 use lode_core::s3::error::S3Error;
@@ -25,10 +26,12 @@ use super::auth::Auth;
 use super::keys::KeyRow;
 use super::node::Node;
 use super::s3_handler::S3Handler;
+use super::slots::client_of;
 use super::website::{WebsiteDescription, WebsiteEndpoint};
 use crate::api::s3::S3Endpoint;
 use crate::base::clock::time_of_day;
 use crate::http::server::{Exchange, HeadCopy};
+use crate::node::documents::DocumentError;
 use crate::node::engine::Engine;
 use crate::node::reply::Reply;
 use crate::tls::ServerTls;
@@ -147,8 +150,8 @@ impl Console {
     }
 
     /// Begins a session for a client that has sent the secret of a key, or comes back from a provider of single sign-on.
-    pub(super) async fn log_in(auth: &Auth, exchange: &mut Exchange) -> Result<Reply, Box<Reply>> {
-        let key = match read_json(exchange, r#"{"id": "…", "secret": "…"}"#).await? {
+    pub(super) async fn log_in(node: &Node, auth: &Auth, exchange: &mut Exchange) -> Result<Reply, Box<Reply>> {
+        let key = match read_json(node, exchange, r#"{"id": "…", "secret": "…"}"#).await? {
             Credentials::Key { id, secret } => auth.log_in_with(exchange, &BasicLogin::new(id, secret)).await?,
             Credentials::SignOn { provider, verifier, code, state } => {
                 let back = SignOnReturn { provider: &provider, verifier: &verifier, code: &code, state: &state };
@@ -169,7 +172,7 @@ impl Console {
     }
 
     /// Lists the providers of single sign-on, or begins a login at one of them.
-    pub(super) async fn sign_on(auth: &Auth, exchange: &mut Exchange) -> Result<Reply, Box<Reply>> {
+    pub(super) async fn sign_on(node: &Node, auth: &Auth, exchange: &mut Exchange) -> Result<Reply, Box<Reply>> {
         if exchange.method() != Method::Post {
             let rows = auth
                 .service
@@ -177,7 +180,7 @@ impl Console {
                 .map(|provider| ProviderRow { display_name: &provider.display_name, name: &provider.name });
             return Ok(Reply::json(StatusCode::Ok, &ProviderList { providers: rows.collect() }));
         }
-        let Chosen { provider, basic_scopes } = read_json(exchange, r#"{"provider": "_"}"#).await?;
+        let Chosen { provider, basic_scopes } = read_json(node, exchange, r#"{"provider": "_"}"#).await?;
         let head = HeadCopy::from_exchange(exchange);
         let start = SignOnStart { provider: &provider, basic_scopes };
         let begun = auth.service.begin_sign_on(&head.request(&head.headers(), Entrance::Plain), &start).await;
@@ -231,11 +234,12 @@ impl Console {
 
     /// Tells which S3 requests the key may send, so that a page offers only these.
     pub(super) async fn rights(
+        node: &Node,
         s3: &S3Handler,
         exchange: &mut Exchange,
         key: &Arc<AccessKey>,
     ) -> Result<Reply, Box<Reply>> {
-        let questions: Vec<(String, String)> = read_json(exchange, r#"[["PUT", "/photos/a"]]"#).await?;
+        let questions: Vec<(String, String)> = read_json(node, exchange, r#"[["PUT", "/photos/a"]]"#).await?;
         if questions.len() > MAX_QUESTIONS {
             let message = format!("ask about at most {MAX_QUESTIONS} requests at a time");
             return Err(Reply::error(StatusCode::BadRequest, "bad_body", &message).into());
@@ -273,9 +277,14 @@ fn is_secure(exchange: &Exchange) -> bool {
 }
 
 /// The message does not repeat the body, which may have a secret.
-async fn read_json<T: DeserializeOwned>(exchange: &mut Exchange, example: &str) -> Result<T, Box<Reply>> {
-    let body = exchange.read_whole_body(BODY_BYTES).await.ok();
-    body.and_then(|body| serde_json::from_slice(&body).ok()).ok_or_else(|| {
+async fn read_json<T: DeserializeOwned>(node: &Node, exchange: &mut Exchange, example: &str) -> Result<T, Box<Reply>> {
+    let client = client_of(exchange);
+    let body = match Box::pin(node.documents.read(exchange, client, BODY_BYTES)).await {
+        Ok(body) => Some(body),
+        Err(DocumentError::Body(_)) => None,
+        Err(DocumentError::NoMemory | DocumentError::Stalled) => return Err(Reply::refusal(&Refusal::Busy).into()),
+    };
+    body.and_then(|body| serde_json::from_slice(&body.bytes).ok()).ok_or_else(|| {
         let message = format!("send at most {} KiB of JSON like {example}", BODY_BYTES / 1024);
         Reply::error(StatusCode::BadRequest, "bad_body", &message).into()
     })

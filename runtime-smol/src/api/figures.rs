@@ -75,6 +75,11 @@ pub(super) fn collect(
             "Memory in use for uploads that are buffered until they are stored.",
             engine.own.held.taken_bytes() as u64,
         )
+        .gauge(
+            "lode_document_bytes",
+            "Memory in use for the XML, JSON and forms of requests.",
+            engine.own.documents.taken_bytes() as u64,
+        )
         .counter("lode_heartbeats", "Heartbeats received.", counters.heartbeats)
         .counter(
             "lode_heartbeats_dropped",

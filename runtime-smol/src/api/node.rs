@@ -26,6 +26,7 @@ use crate::catalog::Catalog;
 use crate::data::LocalDisks;
 use crate::http::client::HttpClient;
 use crate::node::audit::AuditLog;
+use crate::node::documents::Documents;
 use crate::tls::external::ExternalCas;
 use lode_core::auth::openid::Provider;
 use lode_core::catalog::target::Target;
@@ -56,6 +57,8 @@ pub(crate) struct Node {
     pub(super) held: Arc<BufferMemory>,
     /// The memory budget for reads that decode. It is apart, because an S3 copy needs both.
     pub(super) decoding: Arc<BufferMemory>,
+    /// The memory budget for XML, JSON and forms, at all addresses.
+    pub(super) documents: Documents,
     pub(super) slots: Slots,
     /// What the rules of both interfaces remember between requests.
     pub(super) state: Mutex<State>,

@@ -251,13 +251,17 @@ impl Service {
                 Err(error) => Reply::error(StatusCode::BadRequest, "bad_target", &error.to_string()),
             },
             Routing::File => console::file(exchange),
-            Routing::LogIn => Console::log_in(&self.auth, exchange).await.unwrap_or_else(|refused| *refused),
-            Routing::SignOn => Console::sign_on(&self.auth, exchange).await.unwrap_or_else(|refused| *refused),
+            Routing::LogIn => {
+                Console::log_in(&engine.own, &self.auth, exchange).await.unwrap_or_else(|refused| *refused)
+            }
+            Routing::SignOn => {
+                Console::sign_on(&engine.own, &self.auth, exchange).await.unwrap_or_else(|refused| *refused)
+            }
             Routing::Session => console?.describe(engine, self.s3.as_deref(), exchange),
             Routing::LogOut => Console::log_out(&self.auth, exchange).await,
             Routing::Rights => {
                 let (s3, key) = s3_and_key?;
-                Console::rights(s3, exchange, &key).await.unwrap_or_else(|refused| *refused)
+                Console::rights(&engine.own, s3, exchange, &key).await.unwrap_or_else(|refused| *refused)
             }
             Routing::Link => {
                 let (s3, key) = s3_and_key?;

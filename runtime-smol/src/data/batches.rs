@@ -25,6 +25,7 @@ use self::blob::Content;
 pub(super) use self::removals::remove_many;
 use super::maintenance::{QUESTION_BYTES, text};
 use super::node::Node;
+use super::request_body::read_whole;
 use crate::http::client::{ClientLimits, HttpClient};
 use crate::http::cluster_key::Credentials;
 use crate::http::server::{Exchange, RespondError, ResponseHead};
@@ -135,8 +136,7 @@ impl Batch {
     async fn answer<'a>(self, engine: &'a Engine<Node>, exchange: &mut Exchange) -> Result<Answer<'a>, Misunderstood> {
         request::only_post(exchange)?;
         let most_bytes = if self == Self::Write { bundle::MAX_BUNDLE_BYTES as u64 } else { QUESTION_BYTES };
-        let body = exchange.read_whole_body(most_bytes).await;
-        let body = body.map_err(|error| Misunderstood::Body { reason: error.to_string() })?;
+        let body = read_whole(exchange, most_bytes).await?;
         Ok(Answer::Reply(match self {
             Self::Read => {
                 let mut reply = Reply::empty(StatusCode::Ok).header("content-type", "application/octet-stream");

@@ -5,6 +5,7 @@ use http_types::StatusCode;
 use lode_core::catalog::stale::{CatalogId, Memory};
 use lode_core::http::refusal::Refusal;
 
+use super::request_body::read_whole;
 use crate::disk::{BlobStore, StoreError};
 use crate::http::server::Exchange;
 use crate::node::reply::{Misunderstood, Reply};
@@ -39,9 +40,8 @@ async fn told(exchange: &mut Exchange) -> Result<Memory, Misunderstood> {
     match request::command_method(exchange)? {
         CommandMethod::Tell => Ok(Memory::default()),
         CommandMethod::Begin => {
-            let unreadable = |reason: String| Misunderstood::Body { reason };
-            let body = exchange.read_whole_body(BODY_BYTES).await.map_err(|error| unreadable(error.to_string()))?;
-            Memory::from_text(&body).map_err(|error| unreadable(error.to_string()))
+            let body = read_whole(exchange, BODY_BYTES).await?;
+            Memory::from_text(&body).map_err(|error| Misunderstood::Body { reason: error.to_string() })
         }
         CommandMethod::Cancel => Err(request::not_served(exchange.method(), "GET, HEAD, POST")),
     }

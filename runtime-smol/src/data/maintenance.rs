@@ -11,6 +11,7 @@ use lode_core::http::refusal::Refusal;
 use lode_core::routes::data::DataResource;
 use serde::Serialize;
 
+use super::request_body::read_whole;
 use crate::base::clock::millis;
 use crate::disk::BlobStore;
 use crate::http::server::Exchange;
@@ -29,8 +30,7 @@ pub(super) async fn operation(exchange: &mut Exchange, resource: DataResource) -
     match resource {
         DataResource::Held => {
             request::only_post(exchange)?;
-            let body = exchange.read_whole_body(QUESTION_BYTES).await;
-            let body = body.map_err(|error| Misunderstood::Body { reason: error.to_string() })?;
+            let body = read_whole(exchange, QUESTION_BYTES).await?;
             Ok(DataOperation::Held { blobs: committed_from_text(&body)? })
         }
         DataResource::Inventory(query) => {
@@ -63,8 +63,7 @@ pub(super) async fn operation(exchange: &mut Exchange, resource: DataResource) -
 /// If the request cannot be understood.
 pub(super) async fn damaged_labels(exchange: &mut Exchange, store: &BlobStore) -> Result<Reply, Misunderstood> {
     request::only_post(exchange)?;
-    let body = exchange.read_whole_body(QUESTION_BYTES).await;
-    let body = body.map_err(|error| Misunderstood::Body { reason: error.to_string() })?;
+    let body = read_whole(exchange, QUESTION_BYTES).await?;
     Ok(match Box::pin(store.damaged_labels(held_from_text(&body)?)).await {
         Ok(damaged) => text(held_to_text(&damaged)),
         Err(error) => Reply::refusal(&Refusal::DiskFailed { reason: error.to_string() }),

@@ -10,6 +10,7 @@ use core::str::FromStr;
 use serde_json::value::RawValue;
 
 use super::MAX_DECLARED_BYTES;
+use crate::base::json::{Excess, check_shape};
 use crate::s3::access::{line_of, name_given_twice};
 use crate::s3::error::S3Error;
 
@@ -52,6 +53,9 @@ impl<'t> Node<'t> {
                 what: format!("this is not valid JSON: {why}, at column {}", error.column()),
             }
         })?;
+        // Objects are read one at a time, so their number does not matter.
+        check_shape(text.as_bytes(), usize::MAX)
+            .map_err(|Excess { limit, line }| Mistake { line, what: format!("the file has {limit}") })?;
         match name_given_twice(text) {
             Some(name) => Err(Mistake { line: line_of(name, text), what: format!("{name:.80} appears twice") }),
             None => Ok(Self { json: root.get(), line: line_of(root.get(), text), field: "" }),

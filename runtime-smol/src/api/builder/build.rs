@@ -27,6 +27,7 @@ use crate::catalog::root_key::RootKey;
 use crate::catalog::settings::{KeySealer, Secret};
 use crate::http::client::{ClientLimits, HttpClient};
 use crate::http::cluster_key::Credentials;
+use crate::node::documents::Documents;
 use crate::node::engine::Engine;
 use crate::node::start::{StartError, fresh_incarnation};
 
@@ -118,6 +119,7 @@ impl ApiServerBuilder {
             catalog_reads: 0.into(),
             held: BufferMemory::new(self.held_memory_bytes),
             decoding: BufferMemory::new(buffered::decoding_bytes(self.held_memory_bytes)),
+            documents: Documents::new(buffered::document_bytes(self.held_memory_bytes)),
             slots: Slots::new(max_requests, max_connections),
             state: Mutex::new(state),
             samples: Samples::default(),

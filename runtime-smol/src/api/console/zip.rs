@@ -19,13 +19,14 @@ use rawzip::{DataDescriptorOutput, ZipArchiveWriter};
 use serde::Serialize;
 
 use super::super::buffered::Reserved;
-use super::super::client::Client;
+use super::super::client::{Client, s3_error_of};
 use super::super::node::Node;
 use super::super::slots::{Class, client_of};
 use super::super::versions::FirstBytes;
 use crate::http::server::{
     BodyWriter, Exchange, HeadCopy, NamedObject, Operation, Outcome, RespondError, ResponseHead,
 };
+use crate::node::documents::DocumentError;
 use crate::node::engine::Engine;
 use crate::node::reply::Reply;
 use crate::node::request;
@@ -113,11 +114,15 @@ impl Download<'_> {
         let engine = self.engine;
         let slot = self.waiting.as_ref().map(|exchange| engine.own.slots.take(Class::Client, exchange));
         let _slot = slot.transpose().map_err(|refusal| S3Error::from(&refusal))?;
-        let form_bytes = request.body_bytes.and_then(|bytes| usize::try_from(bytes).ok()).unwrap_or(usize::MAX);
-        self.reserve(form_bytes.min(MAX_FORM_BYTES) * NAME_COPIES + 3 * CHUNK_BYTES).await?;
         let Some(exchange) = &mut self.waiting else { return Ok(()) };
-        let form = exchange.read_whole_body(MAX_FORM_BYTES as u64).await;
-        let selection = form.map_err(|_| Selection::malformed()).and_then(|form| Selection::read(&form))?;
+        let form = match engine.own.documents.read(exchange, self.client.clone(), MAX_FORM_BYTES as u64).await {
+            Ok(form) => form,
+            Err(DocumentError::Body(_)) => return Err(Selection::malformed()),
+            Err(error @ (DocumentError::NoMemory | DocumentError::Stalled)) => return Err(s3_error_of(error)),
+        };
+        self.reserve(form.bytes.len() * NAME_COPIES + 3 * CHUNK_BYTES).await?;
+        let selection = Selection::read(&form.bytes)?;
+        drop(form);
         let mut archive = service.archive(request, key, &selection);
         let is_check = archive.is_check();
         if is_check {

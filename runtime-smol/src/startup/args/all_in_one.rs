@@ -134,7 +134,7 @@ pub(crate) struct ServerArgs {
 
     /// Memory for uploads of up to 1 MiB, which are buffered until they are stored
     ///
-    /// Reads that need parity may take four times as much.
+    /// Reads that need parity may take four times as much, and XML, JSON and forms an eighth.
     /// [default: 1/32 of the memory of the machine or container, from 16MiB to 4GiB]
     #[arg(long, value_name = "SIZE", value_parser = bytes, help_heading = "Limits")]
     pub(crate) held_memory: Option<ByteSize>,

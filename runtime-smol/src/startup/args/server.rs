@@ -157,7 +157,7 @@ pub(crate) struct ApiArgs {
     /// Memory for all buffered uploads together
     ///
     /// When it is used up, a further upload waits a moment and is then passed on as it arrives, like a larger one.
-    /// Reads that need parity may take four times as much.
+    /// Reads that need parity may take four times as much, and XML, JSON and forms an eighth.
     /// [default: 1/32 of the memory of the machine or container, from 16MiB to 4GiB]
     #[arg(long, value_name = "SIZE", value_parser = bytes, help_heading = "Limits")]
     pub(crate) held_memory: Option<ByteSize>,
