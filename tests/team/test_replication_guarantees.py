@@ -424,6 +424,7 @@ class Operating(Pair):
             change("out/a")
             self.replicate("list", "--wait")
         self.replicate("verify", second)
+        self.assertEqual(code_of(self.s3.delete_bucket_replication, Bucket=self.bucket), "NotImplemented")
         self.assertIn(second, self.replicate("remove", status=1))
         self.replicate("remove", second)
         self.put("in/late")

@@ -2,7 +2,7 @@
 
 use alloc::borrow::ToOwned as _;
 
-use crate::catalog::outbox::Rule;
+use crate::catalog::outbox::{REPLICAS, Rule};
 use crate::catalog::{BucketLock, BucketSettings};
 use crate::object::Bucket;
 use crate::s3::access::BucketGuard;
@@ -44,6 +44,11 @@ impl Service {
             }
             (BucketSetting::Notification, SettingAction::Put) => {
                 return self.set_event_rules(&settings, &cx.document().await?).await;
+            }
+            // A success would tell the client that replication has stopped.
+            (BucketSetting::Replication, SettingAction::Delete) if settings.get(REPLICAS).is_some() => {
+                let message = "This bucket is replicated. To stop that, use `lode replicate remove`.";
+                return Err(S3Error::new(ErrorCode::NotImplemented).with_message(message));
             }
             (_, SettingAction::Get) => {
                 if let Some(kept) = settings.get(setting.name()) {
