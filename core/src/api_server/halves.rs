@@ -26,6 +26,11 @@ impl OwnDisks {
         self.all.insert(disk.into());
     }
 
+    /// Whether one of them is missing, hangs or has failed, and has not been given up.
+    pub(super) fn is_any_down(&self, membership: &Membership) -> bool {
+        self.all.iter().any(|disk| !membership.is_forgotten(disk) && !works(membership, disk))
+    }
+
     /// Why nothing may be written, if too few of them work.
     pub(super) fn refusal(&self, membership: &Membership) -> Option<Refusal> {
         if self.serves_old_state {

@@ -17,4 +17,5 @@ mod runs;
 mod settings;
 mod standstill;
 mod telling;
+mod two_disks;
 mod verdict;

@@ -1,7 +1,8 @@
 //! Chooses between shards and copies, and decides how long shards are waited for.
 //!
 //! A body is coded if its setting says so, and if `k + 1` servers that are not sick have room for a shard. But if full disks
-//! leave a shard without a place, it gets copies as long as those fit.
+//! leave a shard without a place, it gets copies as long as those fit. So does a streamed body on the last three disks of
+//! 2+2, so that a store of four disks can lose a second one at any moment.
 //!
 //! | the body is | a shard                       | then                                            |
 //! |-------------|-------------------------------|-------------------------------------------------|
@@ -48,7 +49,25 @@ impl PutVersion {
         self.write = QuorumWrite::of_shards(code);
         let servers = self.targets().next(code.total(), context);
         let stays_short = servers.len() < code.total() && context.is_too_full_for(code, self.declared_bytes);
-        (servers.len() >= code.quorum() && !stays_short).then_some(servers)
+        let prefers_copies = stays_short || self.is_safer_as_copies(code, &servers, context);
+        (servers.len() >= code.quorum() && !prefers_copies).then_some(servers)
+    }
+
+    /// Whether the next disk failure would end an upload of shards to these servers, but not one of copies. With wider codes, copies
+    /// would take too much more space.
+    fn is_safer_as_copies(&self, code: Code, servers: &[ServerAddress], context: &Context<'_>) -> bool {
+        let membership = &*context.membership;
+        let is_streamed = self.declared_bytes.is_none_or(|bytes| bytes > context.config.held_body_bytes);
+        let has_no_spare_shard = servers.len() == code.quorum() && servers.len() < code.total();
+        let copies = code.parity() + 1;
+        let has_room = |server: &ServerAddress| {
+            membership.member(server).is_some_and(|member| member.has_room_for(self.declared_bytes.unwrap_or(0)))
+        };
+        is_streamed
+            && has_no_spare_shard
+            && servers.len() == copies
+            && context.own_disks.is_some_and(|disks| disks.is_any_down(membership))
+            && servers.iter().all(has_room)
     }
 
     /// The upload of a shard takes long.

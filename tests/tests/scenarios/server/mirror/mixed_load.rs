@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::panic::{self, AssertUnwindSafe};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Mutex, RwLock};
 use std::time::Duration;
 use std::{fs, thread};
 
@@ -36,15 +36,13 @@ pub(super) struct MixedLoad {
 pub(super) struct Running<'a> {
     load: &'a MixedLoad,
     store: &'a OneMachine,
-    /// Each streamed upload holds this for reading.
-    streaming: RwLock<()>,
     is_over: AtomicBool,
 }
 
 impl MixedLoad {
     /// Keeps the clients busy during `faults`. No request may fail.
     pub(super) fn run(&self, store: &OneMachine, faults: impl FnOnce(&Running<'_>)) {
-        let running = &Running { load: self, store, streaming: RwLock::default(), is_over: AtomicBool::new(false) };
+        let running = &Running { load: self, store, is_over: AtomicBool::new(false) };
         thread::scope(|scope| {
             for (client, rounds) in CLIENTS.into_iter().zip(&self.rounds) {
                 scope.spawn(move || {
@@ -89,12 +87,6 @@ impl Running<'_> {
         });
     }
 
-    /// Runs `fault` while no client streams an upload.
-    pub(super) fn between_streamed_uploads(&self, fault: impl FnOnce()) {
-        let _paused = self.streaming.write().unwrap();
-        fault();
-    }
-
     /// The threads wait for each other, so all must end if one panics.
     fn end_all_after(&self, work: impl FnOnce()) {
         let outcome = panic::catch_unwind(AssertUnwindSafe(work));
@@ -108,7 +100,6 @@ impl Running<'_> {
     fn upload(&self, target: &str, body: &[u8]) -> Curl {
         let file = self.store.scratch.join(&format!("body-{:?}", thread::current().id()));
         fs::write(&file, body).unwrap();
-        let _streaming = (body.len() >= STREAMED_BYTES).then(|| self.streaming.read().unwrap());
         self.store.send_with(target, &["-T", &file.to_string_lossy()]).expect(200)
     }
 

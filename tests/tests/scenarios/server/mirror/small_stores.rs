@@ -62,13 +62,8 @@ fn await_full_protection(store: &OneMachine) {
 
 /// Takes half of the disks out of service, one after the other.
 fn lose_half(store: &OneMachine, disks: &[Ext4], running: &Running<'_>, fault: Fault, half: &[usize]) {
-    for (lost_before, &at) in half.iter().enumerate() {
-        if lost_before == 0 {
-            fault.strike(store, disks, at);
-        } else {
-            // Three disks are the fewest for 2+2, and a streamed body cannot begin again as copies. The manual names this limit.
-            running.between_streamed_uploads(|| fault.strike(store, disks, at));
-        }
+    for at in half {
+        fault.strike(store, disks, *at);
         running.await_progress();
         printed(&store.lode(&["health", "--writes", "--address", &store.s3.to_string()]));
     }
