@@ -4,6 +4,7 @@ import hashlib
 import json
 import os
 import re
+import subprocess
 import tarfile
 from pathlib import Path
 from typing import Any
@@ -12,8 +13,8 @@ from unittest import TestCase
 import urllib3
 from botocore import UNSIGNED
 from botocore.client import BaseClient
-from harness import HTTP, LIMIT, REPOSITORY, ROOT, Store, client, scratch, until
-from minio_volume import HIDDEN, KMS, answers
+from harness import HTTP, LIMIT, LODE, REPOSITORY, ROOT, Store, client, scratch, until
+from minio_volume import HIDDEN, KMS, answers, let_time_pass
 
 
 class Fixture:
@@ -24,6 +25,7 @@ class Fixture:
         with tarfile.open(REPOSITORY / f"tests/fixtures/minio-{name}.tar.xz") as archive:
             archive.extractall(self.folder)
         self.disks = sorted(self.folder.glob("d?"))
+        let_time_pass(self.disks)
         self.answers = json.loads((self.folder / "answers.json").read_text())
 
 
@@ -77,6 +79,10 @@ class Adopter(Store):
     def free(self, *options: str, status: int = 0) -> str:
         return self.lode("free-minio", *self.disks, "--yes", *options, status=status, variables=KMS)
 
+    def spawn_free(self) -> subprocess.Popen:
+        variables = KMS | {"LODE_SERVER": self.console, "LODE_ACCESS_KEY": ROOT[0], "LODE_SECRET_KEY": ROOT[1]}
+        return subprocess.Popen([LODE, "free-minio", *self.disks, "--yes"], env=variables)
+
 
 def client_for(store: Store):
     def make(key: tuple[str, str] | None) -> BaseClient:
@@ -104,7 +110,7 @@ def minio_files(disks: list[Path]) -> dict[str, tuple]:
     found = {}
     for disk in disks:
         for parent, directories, names in os.walk(disk):
-            directories[:] = [name for name in directories if name != "lode.sys"]
+            directories[:] = [name for name in directories if name not in ("lode.sys", "lost+found")]
             for path in (Path(parent, name) for name in names):
                 found[str(path.relative_to(disk.parent))] = (path.stat().st_mtime_ns, hashlib.sha256(path.read_bytes()).digest())
     return found

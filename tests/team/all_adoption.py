@@ -2,11 +2,13 @@
 
 import copy
 import hashlib
+import os
 import shutil
+import threading
 import time
 from pathlib import Path
 from typing import Any
-from unittest import TestCase
+from unittest import TestCase, skipUnless
 
 from adopting import Adopter, assert_serves, minio_files, object_files
 from harness import Store, code_of, scratch, until
@@ -148,6 +150,26 @@ class MissingDisks(MinioCase):
         assert_serves(self, store, expected)
 
 
+class HealedDisks(MinioCase):
+    def test_two_healed_disks_and_one_that_was_away(self) -> None:
+        self.start_minio(new_pools(4))
+        for disk in self.disks[2:]:
+            self.minio.stop()
+            shutil.rmtree(disk)
+            disk.mkdir()
+            self.minio.start()
+            tracker = disk / ".minio.sys/buckets/.healing.bin"
+            until("MinIO has healed the disk", lambda tracker=tracker: tracker.exists() and b"Finished\xc3" in tracker.read_bytes())
+        # The objects come second, because MinIO does not heal those that its listings hide.
+        write_objects(self.minio.s3, has_kms=False)
+        write_users(self.minio.mc())
+        expected = change_while_a_disk_is_away(self.minio)
+        self.stop_minio()
+        store = Adopter(self, self.disks)
+        store.start(ADOPT)
+        assert_serves(self, store, expected)
+
+
 class RunningMinio(MinioCase):
     def await_idleness(self) -> None:
         """Just after a start or a write, MinIO is easier to notice."""
@@ -179,6 +201,44 @@ class RunningMinio(MinioCase):
         self.assertIn("MinIO is running", store.free(status=1))
         self.assertEqual(self.minio.s3.get_object(Bucket="photos", Key="a")["Body"].read(), b"a")
         self.assertEqual([disk for disk in self.disks if (disk / ".minio.sys/format.json.before-lode").exists()], [])
+
+    @skipUnless(os.geteuid() == 0, "needs root to hide processes")
+    def test_with_a_slow_scanner_and_only_reads(self) -> None:
+        self.start_minio(new_pools(4), MINIO_SCANNER_SPEED="slowest")
+        self.minio.s3.create_bucket(Bucket="photos")
+        self.minio.s3.put_object(Bucket="photos", Key="a", Body=b"a")
+        stop = threading.Event()
+        errors = []
+
+        def read() -> None:
+            while not stop.wait(1):
+                errors.append(code_of(self.minio.s3.head_object, Bucket="photos", Key="a"))
+
+        reader = threading.Thread(target=read)
+        reader.start()
+        self.addCleanup(stop.set)
+        self.await_idleness()
+        let_time_pass(self.disks, seconds=100)
+        store = Adopter(self, self.disks)
+        self.assertIn(f"as process {self.minio.child.pid}", store.refusal(FREE))
+        store.launcher = ["unshare", "--pid", "--fork", "--mount-proc", "--kill-child"]
+        self.assertIn("or another program is reading", store.refusal(FREE))
+        stop.set()
+        reader.join()
+        self.assertEqual(set(errors), {None})
+        self.assertEqual(self.minio.s3.get_object(Bucket="photos", Key="a")["Body"].read(), b"a")
+
+    def test_a_stopped_minio_passes_the_watch_of_a_lode_with_the_same_name(self) -> None:
+        self.start_minio(new_pools(1))
+        self.minio.s3.create_bucket(Bucket="photos")
+        self.minio.s3.put_object(Bucket="photos", Key="a", Body=b"a")
+        self.minio.stop()
+        let_time_pass(self.disks, seconds=100)
+        store = Adopter(self, self.disks)
+        # This drops the words before the binary, and gives that another name.
+        store.launcher = ["bash", "-c", 'exec -a minio "${@:4}"', "launcher"]
+        store.start(ADOPT)
+        self.assertRegex(store.free(), "(?s)Deleted MinIO's files of 1 object.*Watching for 25 s")
 
     def test_on_one_disk(self) -> None:
         self.assert_is_refused(1)

@@ -5,11 +5,14 @@ import fcntl
 import functools
 import json
 import os
+import re
 import shutil
+import signal
 import struct
 import subprocess
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 from unittest import skipUnless
@@ -41,6 +44,29 @@ def use_private_mounts() -> None:
 def used_share(disk: Path) -> float:
     usage = shutil.disk_usage(disk)
     return usage.used / (usage.used + usage.free)
+
+
+def shut_down(disk: Path) -> None:
+    """The file system loses what was not synced, and gives I/O errors until it is mounted again."""
+    # Otherwise this would shut down the file system around the directory.
+    assert disk.is_mount()
+    descriptor = os.open(disk, os.O_RDONLY)
+    fcntl.ioctl(descriptor, EXT4_IOC_SHUTDOWN, struct.pack("I", FLUSHES_NOTHING))
+    os.close(descriptor)
+
+
+def fill(disk: Path, free_bytes: int = 0) -> None:
+    """Takes all space but this, as another program might. `lost+found` is no bucket."""
+    with (disk / "lost+found/ballast").open("ab", buffering=0) as file:
+        for step_bytes in [MIB, 4096]:
+            with suppress(OSError):
+                while shutil.disk_usage(disk).free >= free_bytes + step_bytes:
+                    os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, step_bytes)
+
+
+def make_room(disks: list[Path]) -> None:
+    for disk in disks:
+        (disk / "lost+found/ballast").unlink()
 
 
 def has_gone(path: Path) -> Moment:
@@ -85,11 +111,7 @@ class Ext4Case(MinioCase):
         canary = self.disks[0] / "not-synced"
         canary.write_text("lost")
         for disk in self.disks:
-            # Otherwise this would shut down the file system around the directory.
-            self.assertTrue(disk.is_mount())
-            descriptor = os.open(disk, os.O_RDONLY)
-            fcntl.ioctl(descriptor, EXT4_IOC_SHUTDOWN, struct.pack("I", FLUSHES_NOTHING))
-            os.close(descriptor)
+            shut_down(disk)
         for disk in self.disks:
             run("umount", disk)
             self.mount(disk)
@@ -99,13 +121,16 @@ class Ext4Case(MinioCase):
     def start_and_cut_power(self, store: Adopter, option: str, has_come: Moment) -> None:
         store.use(option)
         store.spawn()
+        self.await_moment(store, has_come)
+        self.cut_power(store)
+
+    def await_moment(self, store: Adopter, has_come: Moment) -> None:
         deadline = time.monotonic() + LIMIT
         # `until` looks too rarely for these moments.
         while not has_come():
             self.assertIsNone(store.child.poll(), store.log.read_text())
             self.assertLess(time.monotonic(), deadline, f"the moment has not come:\n{store.log.read_text()}")
             time.sleep(0.0005)
-        self.cut_power(store)
 
     def adopt_with_power_cuts(self, store: Adopter, option: str, moments: list[Moment]) -> None:
         """Starts the adoption once for each moment, and then lets it complete. The last power cut comes as soon as it serves."""
@@ -127,6 +152,24 @@ class Ext4Case(MinioCase):
         store.disks = self.disks[2:]
         store.start()
         assert_serves(self, store, expected)
+
+    def fill_midway(self, store: Adopter, option: str, moment: Moment, disks: list[Path]) -> None:
+        """Another program takes all space, and keeps taking what is freed."""
+        store.use(option)
+        store.spawn()
+        self.await_moment(store, moment)
+        store.child.send_signal(signal.SIGSTOP)
+        for disk in disks:
+            fill(disk)
+        store.child.send_signal(signal.SIGCONT)
+
+        def has_ended() -> bool:
+            for disk in disks:
+                fill(disk)
+            return store.child.poll() is not None
+
+        until("the adoption stops", has_ended, 5 * LIMIT)
+        self.assertRegex(store.log.read_text(), "nothing is lost. Make room")
 
     def has_grown_by(self, mib: int) -> Moment:
         def used() -> int:
@@ -197,6 +240,99 @@ class PowerCuts(Ext4Case):
         self.assertEqual(object_files(self.disks), [])
         self.assert_survives_two_disks(store, expected)
 
+    def test_while_the_command_frees(self) -> None:
+        self.start_minio_on_ext4(512)
+        self.fill_minio()
+        expected = self.settle()
+        store = Adopter(self, self.disks)
+        store.start(ADOPT)
+        moments = [(self.disks[2] / ".minio.sys/format.json.before-lode").exists]
+        for disk, key in zip(self.disks, ["history/many", "noise/encrypted", "plain/a", "secret/packages"], strict=False):
+            moments.append(has_gone(disk / key / "xl.meta"))
+        for moment in moments:
+            with store.spawn_free() as command:
+                self.await_moment(store, moment)
+                command.kill()
+            self.cut_power(store)
+            store.start()
+        store.free()
+        self.assertEqual(object_files(self.disks), [])
+        self.assert_survives_two_disks(store, expected)
+
+
+class FailingDisks(Ext4Case):
+    def test_io_errors_before_and_after_freeing(self) -> None:
+        self.start_minio_on_ext4(512)
+        self.fill_minio()
+        expected = self.settle()
+        store = Adopter(self, self.disks)
+        store.start(ADOPT)
+        for frees in [False, True]:
+            if frees:
+                store.free()
+            store.stop()
+            run("sync", "--file-system", *self.disks)
+            shut_down(self.disks[0])
+            store.start()
+            assert_serves(self, store, expected)
+            store.stop()
+            run("umount", self.disks[0])
+            self.mount(self.disks[0])
+            store.start()
+
+
+class SmallObjects(Ext4Case):
+    """MinIO's 3+3 takes twice their size, and Lode's copies take three times."""
+
+    def write_objects(self, count: int) -> None:
+        self.start_minio_on_ext4(128)
+        self.minio.s3.create_bucket(Bucket="small")
+        self.objects = {f"{number:03}": noise(240 << 10, number) for number in range(count)}
+        for key, body in self.objects.items():
+            self.minio.s3.put_object(Bucket="small", Key=key, Body=body)
+        self.stop_minio()
+        self.store = Adopter(self, self.disks)
+
+    def assert_completes(self) -> None:
+        complete(self.store, FREE)
+        self.assertEqual(object_files(self.disks), [])
+        # Lode's redundancy is all that is left.
+        self.store.stop()
+        self.store.disks = self.disks[2:]
+        self.store.start()
+        for key, body in self.objects.items():
+            self.assertTrue(self.store.s3.get_object(Bucket="small", Key=key)["Body"].read() == body, key)
+
+    def test_what_the_plan_allows_does_fit(self) -> None:
+        self.write_objects(400)
+        before = minio_files(self.disks)
+        for disk in self.disks:
+            fill(disk, 17 * MIB)
+        self.assertIn("not enough space", self.store.refusal(FREE))
+        self.assertEqual(minio_files(self.disks), before)
+
+        lacking_mib = float(re.search(r"([\d.]+) MiB are lacking", self.store.log.read_text())[1])
+        free_bytes = [shutil.disk_usage(disk).free for disk in self.disks]
+        make_room(self.disks)
+        for disk, free in zip(self.disks, free_bytes, strict=True):
+            fill(disk, free + int((lacking_mib / 6 + 0.5) * MIB))
+        self.assert_completes()
+
+    def test_all_disks_fill_up_while_freeing(self) -> None:
+        self.write_objects(150)
+        self.fill_midway(self.store, FREE, has_gone(self.disks[0] / "small/000"), self.disks)
+        self.store.refusal(FREE)
+        make_room(self.disks)
+        self.assert_completes()
+
+    def test_the_disks_fill_up_during_a_default_adoption(self) -> None:
+        self.write_objects(150)
+        before = minio_files(self.disks)
+        self.fill_midway(self.store, ADOPT, self.has_grown_by(60), self.disks)
+        self.assertEqual(minio_files(self.disks), before)
+        make_room(self.disks)
+        self.assert_completes()
+
 
 class FullDisks(Ext4Case):
     def fill_disks(self) -> dict[str, Any]:
@@ -221,6 +357,15 @@ class FullDisks(Ext4Case):
         self.assertEqual(minio_files(self.disks), before)
         complete(store, FREE)
         assert_serves(self, store, expected)
+        self.assertEqual(object_files(self.disks), [])
+        self.assert_survives_two_disks(store, expected)
+
+    def test_one_disk_fills_up_while_freeing(self) -> None:
+        expected = self.fill_disks()
+        store = Adopter(self, self.disks)
+        self.fill_midway(store, FREE, has_gone(self.disks[0] / self.fillers[10]), self.disks[3:4])
+        make_room(self.disks[3:4])
+        complete(store, FREE)
         self.assertEqual(object_files(self.disks), [])
         self.assert_survives_two_disks(store, expected)
 

@@ -317,10 +317,10 @@ def write_volume(minio: OldMinio, has_absent_disk: bool = False) -> dict[str, An
     return found
 
 
-def let_time_pass(disks: list[Path]) -> None:
-    """Makes MinIO's last sign of life ten minutes older, so that Lode does not wait to see whether it still runs."""
+def let_time_pass(disks: list[Path], seconds: int = 1000 * 24 * 3600) -> None:
+    """Makes MinIO's last sign of life older. By default it is then older than this machine's start, so that Lode does not wait at all."""
     for disk in disks:
         temporary = disk / ".minio.sys/tmp"
         for path in [*temporary.glob("*"), temporary] if temporary.exists() else []:
-            earlier = path.stat().st_mtime_ns - 600 * 10**9
+            earlier = path.stat().st_mtime_ns - seconds * 10**9
             os.utime(path, ns=(earlier, earlier))
