@@ -13,7 +13,7 @@ import postgres
 import test_replica_targets as targets
 from ceph import shared_ceph
 from garage import shared_garage
-from harness import LIMIT, LODE, ROOT, Store, code_of, until
+from harness import LIMIT, LODE, ROOT, Store, code_of, signed, until
 from importing import Importer, put_parts
 from mc import Minio
 from mock_s3 import ENCRYPTION, LEGAL_HOLD, STORAGE_CLASS, MockStore
@@ -73,6 +73,11 @@ class Features(TargetCase):
         self.put("key", WebsiteRedirectLocation="/other")
         self.assertIn("copies: redirects", self.add())
         self.assertIn("copies: redirects", self.replicate("verify"))
+
+    def test_the_lack_of_minios_metadata_is_named(self) -> None:
+        self.begin(B2)
+        signed("PUT", f"{self.here.url}/{self.bucket}/key", headers={"x-minio-meta-owner": "ada"})
+        self.assertIn("copies: minio-metadata", self.add())
 
     def test_ceph_repeats_no_key_on_the_next_page(self) -> None:
         self.begin(MockCeph, has_versions=True)

@@ -175,6 +175,7 @@ impl Mirror {
         };
         // These calls record what the target does not support, so that a comparison reports it too.
         self.omits_redirect(&source_head).await?;
+        self.omits_minio_metadata(&source_head);
         if at_target.tags.is_empty() {
             self.omit_unsupported_tags(&mut at_source).await?;
         }

@@ -15,6 +15,7 @@ use super::Mirror;
 use super::headers::ENCRYPTION;
 use crate::object::origin::Way;
 use crate::s3::client::{At, Attributes, BoxFuture, Error, Headers};
+use crate::s3::verbatim::MINIO_META;
 
 const CANNOT_ENCRYPT: &str = "it is encrypted here, but the target does not confirm SSE-S3. Enable that there, or \
     repeat `lode replicate add` with --allow-unencrypted";
@@ -51,6 +52,7 @@ pub(crate) struct Features {
     /// This and the following flags record the omissions. They only serve the report, and decide nothing about later copies.
     omits_encryption: AtomicBool,
     omits_locks: AtomicBool,
+    omits_minio_metadata: AtomicBool,
     omits_redirects: AtomicBool,
     omits_tags: AtomicBool,
 }
@@ -81,6 +83,7 @@ impl Features {
         let all = [
             ("encryption", &self.omits_encryption),
             ("locks", &self.omits_locks),
+            ("minio-metadata", &self.omits_minio_metadata),
             ("redirects", &self.omits_redirects),
             ("tags", &self.omits_tags),
         ];
@@ -142,6 +145,9 @@ impl Mirror {
         self.fit_encryption(headers).await?;
         if self.omits_redirect(headers).await? {
             headers.0.retain(|(name, _)| name != REDIRECT);
+        }
+        if self.omits_minio_metadata(headers) {
+            headers.0.retain(|(name, _)| !name.starts_with(MINIO_META));
         }
         self.omit_unsupported_tags(&mut original).await?;
         self.initial_attributes(&original).add_to(headers);
@@ -239,6 +245,18 @@ impl Mirror {
             && self.supports(&self.features.redirects, Box::pin(self.target.probe_header(&key, REDIRECT, "/"))).await?;
         self.features.omits_redirects.store(!is_supported, Ordering::Relaxed);
         Ok(!is_supported)
+    }
+
+    /// Whether the target keeps `x-minio-meta-*`, and values that are not UTF-8.
+    pub(super) fn keeps_any_header(&self) -> bool {
+        self.is_target_lode() || self.target.is_minio()
+    }
+
+    /// Whether these headers have `x-minio-meta-*` that the target would ignore. The omission is recorded.
+    pub(super) fn omits_minio_metadata(&self, headers: &Headers) -> bool {
+        let omits = !self.keeps_any_header() && headers.0.iter().any(|(name, _)| name.starts_with(MINIO_META));
+        self.features.omits_minio_metadata.fetch_or(omits, Ordering::Relaxed);
+        omits
     }
 
     /// Whether the target cannot lock this version's copy, and the rule does not allow that. An allowed omission is recorded.

@@ -46,7 +46,7 @@ pub struct ReplicaProgress {
     pub is_agreed: bool,
     /// How many unconfirmed removals the operator had seen when they confirmed. The confirmation is void if the scan finds more.
     pub agreed_limit: Option<u64>,
-    /// What some copies lack because the target does not support it: `encryption`, `locks`, `redirects` or `tags`.
+    /// What some copies lack because the target does not support it: `encryption`, `locks`, `minio-metadata`, `redirects` or `tags`.
     pub omitted: BTreeSet<String>,
     /// Whether versions were skipped because the target refused them. If the queues are lost, a version that the target lacks
     /// then counts as refused.

@@ -57,8 +57,8 @@ impl Transfer<'_> {
     fn translate_headers(&self, head: &Headers) -> Headers {
         let mirror = self.mirror;
         let is_folder_at_other_store = !mirror.is_target_lode() && self.version.key.ends_with('/');
-        // Other stores refuse bytes that are not UTF-8, or read them in a way of their own. They also ignore MinIO's metadata.
-        let takes_any_header = mirror.is_target_lode() || mirror.target.is_minio();
+        // Other stores refuse bytes that are not UTF-8, or read them in a way of their own.
+        let takes_any_header = mirror.keeps_any_header();
         let mut headers = Headers::default();
         for (name, value) in &head.0 {
             match name.as_str() {
@@ -84,7 +84,7 @@ impl Transfer<'_> {
                     }
                 }
                 Headers::NOT_UTF8 if takes_any_header => headers.push(name, value),
-                name if name.starts_with(MINIO_META) && takes_any_header => headers.push(name, value),
+                name if name.starts_with(MINIO_META) => headers.push(name, value),
                 name if name.starts_with(METADATA_PREFIX) && !takes_any_header => {
                     let bytes = head.bytes_of(name, value);
                     // Amazon would read raw UTF-8 as Latin-1.

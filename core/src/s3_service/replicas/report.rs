@@ -36,7 +36,7 @@ struct ReplicaJson<'a> {
     /// How many removals at the target wait for the operator's confirmation.
     held_removals: u64,
     error: Option<&'a str>,
-    /// What some copies lack because the target does not support it: `encryption`, `locks`, `redirects` or `tags`.
+    /// What some copies lack because the target does not support it: `encryption`, `locks`, `minio-metadata`, `redirects` or `tags`.
     omitted: &'a BTreeSet<String>,
     /// How many failures the operator has dropped since the last scan began.
     dropped: u64,
