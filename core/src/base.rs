@@ -16,6 +16,7 @@ pub mod load;
 pub mod machine;
 pub mod name;
 pub mod network;
+pub mod size;
 #[cfg(test)]
 pub(crate) mod slow_tests;
 pub mod time;

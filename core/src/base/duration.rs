@@ -1,10 +1,9 @@
 //! Durations as people write them in options and files: `250ms`, `1h30m`, `90d`, `2 weeks`.
 
-use alloc::format;
 use core::time::Duration;
 
-use jiff::SpanRelativeTo;
 use jiff::fmt::friendly::SpanParser;
+use jiff::{Span, SpanRelativeTo};
 
 /// 30.44 days. A timeout or a period has no start date, so months and years have their average length.
 const MONTH: Duration = Duration::from_secs(2_630_016);
@@ -12,107 +11,57 @@ const MONTH: Duration = Duration::from_secs(2_630_016);
 /// 365.25 days.
 const YEAR: Duration = Duration::from_secs(31_557_600);
 
-/// Why a text is not a duration.
+/// A text that is not a duration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum DurationError {
-    #[error("write a number and a unit, such as 250ms, 5s, 1h30m, 7d or 2w")]
-    Malformed,
-    #[error("this duration is too long")]
-    TooLong,
-}
+#[error("write numbers with units, the largest unit first, such as 250ms, 1.5s, 1h30m, 1d12h, 2w or 6mo")]
+pub struct DurationError;
 
-/// Parses numbers with units, in any order, or `0`.
+/// Parses numbers with units, or `0`.
 ///
 /// # Errors
-/// If the text has another form, or the sum does not fit into a `Duration`.
+/// If the text has another form, or is negative.
 pub fn parse(text: &str) -> Result<Duration, DurationError> {
-    let mut rest = text.trim();
-    if rest == "0" {
-        return Ok(Duration::ZERO);
-    }
-    // The terms are added one by one, because jiff takes neither `1.5d` nor `30m 1h` as a whole.
-    let mut total = Duration::ZERO;
-    loop {
-        let (number, after_number) = split_while(rest, |next| next.is_ascii_digit() || next == '.');
-        let (unit, after_unit) = split_while(after_number, char::is_alphabetic);
-        total = total.checked_add(term(number, unit)?).ok_or(DurationError::TooLong)?;
-        rest = after_unit;
-        if rest.is_empty() {
-            return Ok(total);
-        }
+    match text.trim() {
+        "0" => Ok(Duration::ZERO),
+        // jiff would read `1,500ms` as 1.5 ms.
+        text if text.contains(',') => Err(DurationError),
+        text => SpanParser::new().parse_span(text).ok().and_then(length_of).ok_or(DurationError),
     }
 }
 
-/// Splits `text` before the first character that does not belong, and drops the spaces there.
-fn split_while(text: &str, belongs: impl Fn(char) -> bool) -> (&str, &str) {
-    let (start, rest) = text.split_at(text.find(|next| !belongs(next)).unwrap_or(text.len()));
-    (start, rest.trim_start())
-}
-
-fn term(number: &str, unit: &str) -> Result<Duration, DurationError> {
-    let unit = unit_length(unit).ok_or(DurationError::Malformed)?;
-    // Read as seconds, a decimal number stays exact, which a float would not.
-    let count =
-        SpanParser::new().parse_unsigned_duration(format!("{number}s")).map_err(|_| DurationError::Malformed)?;
-    let scaled = count.as_nanos().checked_mul(unit.as_nanos()).ok_or(DurationError::TooLong)?;
-    let nanos = scaled / Duration::from_secs(1).as_nanos();
-    if nanos > Duration::MAX.as_nanos() {
-        return Err(DurationError::TooLong);
-    }
-    Ok(Duration::from_nanos_u128(nanos))
-}
-
-fn unit_length(name: &str) -> Option<Duration> {
-    // jiff has no `M`, which is a month in systemd's durations too.
-    let name = if name == "M" { "month" } else { name };
-    let one = SpanParser::new().parse_span(format!("1{name}")).ok()?;
-    if one.get_years() > 0 {
-        Some(YEAR)
-    } else if one.get_months() > 0 {
-        Some(MONTH)
-    } else {
-        one.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?.try_into().ok()
-    }
+fn length_of(span: Span) -> Option<Duration> {
+    let years = YEAR * u32::try_from(span.get_years()).ok()?;
+    let months = MONTH * u32::try_from(span.get_months()).ok()?;
+    let rest = span.years(0).months(0).to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
+    Some(years + months + Duration::try_from(rest).ok()?)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn millis(text: &str) -> Result<u128, DurationError> {
-        parse(text).map(|duration| duration.as_millis())
-    }
-
     #[test]
-    fn every_unit_is_read_in_any_order_and_with_fractions() {
+    fn every_unit_is_read() {
         let day = 86_400_000;
-        for (expected, texts) in [
+        for (millis, texts) in [
             (0, &["0", "0s", "0d"][..]),
             (250, &["250ms", "250msec", "250millis", "0.25s", "250000us", "250000µs", "250000000ns"]),
-            (
-                5_400_000,
-                &["1h30m", "1h 30m", "30m1h", "1.5h", "90min", " 1 hour 30 minutes ", "1hr 15m 15m", "5400sec"],
-            ),
-            (day * 3 / 2, &["1.5d", "1day 12h", "36hrs"]),
+            (5_400_000, &["1h30m", "1h 30m", "1.5h", "90min", " 1 hour 30 minutes ", "5400sec"]),
+            (day * 3 / 2, &["1day 12h", "36hrs"]),
             (day * 14, &["2w", "2 weeks", "2wks", "14days"]),
-            (day * 3044 / 100, &["1M", "1month"]),
-            (day * 36_525, &["100y", "100years"]),
+            (day * 3044 / 100, &["1mo", "1month"]),
+            (day * 36_526, &["100y 1d", "100years 24h"]),
         ] {
             for text in texts {
-                assert_eq!(millis(text), Ok(expected), "{text}");
+                assert_eq!(parse(text), Ok(Duration::from_millis(millis)), "{text}");
             }
         }
     }
 
     #[test]
-    fn a_number_needs_a_known_unit_and_no_sign() {
-        for text in
-            ["", "5", "s", "1h30", "-5s", "+5s", "5s ago", "5 parsecs", "1,5h", "1..5h", "01:30:00", "PT5S", "7D"]
-        {
-            assert_eq!(millis(text), Err(DurationError::Malformed), "{text}");
-        }
-        for text in ["999999999999y", "18446744073709551615y", "18446744073709551615s 1s"] {
-            assert_eq!(millis(text), Err(DurationError::TooLong), "{text}");
+    fn what_is_unclear_or_negative_is_refused() {
+        for text in ["", "5", "s", "1h30", "-5s", "-1y", "5s ago", "5 parsecs", "1,500ms", "1M", "999999999999y"] {
+            assert_eq!(parse(text), Err(DurationError), "{text}");
         }
     }
 }

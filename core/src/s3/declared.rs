@@ -7,7 +7,6 @@ mod aws_json;
 mod connections;
 mod export;
 mod node;
-mod size;
 
 use alloc::borrow::ToOwned as _;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -25,8 +24,8 @@ use super::call::BucketSetting;
 use super::timestamp::Timestamp;
 use crate::auth::access_key::{Access, AccessKey, AccessKeyError, AnyKeyId, KeyId, MetricsScope, SecretKey};
 use crate::auth::identity::{Label, MAX_ATTACHED};
-use crate::base::duration;
 use crate::base::time::WallTime;
+use crate::base::{duration, size};
 use crate::catalog::target::Target;
 use crate::catalog::{BucketLock, SettingName, SettingValue, Versioning, outbox};
 use crate::http::conditions::date;
@@ -309,7 +308,7 @@ fn read_setting(bucket: &Bucket, name: &str, node: Node<'_>) -> Result<Option<St
         None if name != "quota" => Ok(Some(text)),
         None if text == "none" => Ok(None),
         None => {
-            return size::read(&text)
+            return read_size(&text)
                 .map(|bytes| Some(bytes.to_string()))
                 .ok_or_else(|| node.mistake("write a quota like 1.5GiB, 500MB or none"));
         }
@@ -320,6 +319,11 @@ fn read_setting(bucket: &Bucket, name: &str, node: Node<'_>) -> Result<Option<St
         Some(other) => other.accept(text.as_bytes()),
     };
     read.map_err(|error| node.mistake_within(&error))
+}
+
+/// A number of bytes that fits into the catalog's integers.
+fn read_size(text: &str) -> Option<u64> {
+    size::bytes(text).ok().map(|size| size.as_u64()).filter(|bytes| i64::try_from(*bytes).is_ok())
 }
 
 fn read_user(node: Node<'_>, find: FindSecret<'_>) -> Result<DeclaredUser, Mistake> {

@@ -72,8 +72,7 @@ impl Length {
         if text == "off" {
             return Some(Duration::ZERO);
         }
-        // `1M` would be a month, and a slip for `1m` could not be taken back for that long.
-        duration::parse(text).ok().filter(|length| length.subsec_nanos() == 0 && !text.contains('M'))
+        duration::parse(text).ok().filter(|length| length.subsec_nanos() == 0)
     }
 }
 

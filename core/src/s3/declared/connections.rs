@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use serde_json::{Map, Value};
 
 use super::node::{Mistake, Node, Object};
-use super::{FindSecret, secret_text, size};
+use super::{FindSecret, read_size, secret_text};
 use crate::catalog::replica::Replica;
 use crate::catalog::target::Target;
 use crate::object::Bucket;
@@ -103,9 +103,9 @@ fn read_fields<'t>(
             Kind::Secret => secret_text(member, find)?.into(),
             Kind::Flag => member.flag()?.into(),
             Kind::Number => member.parsed::<u64>()?.into(),
-            Kind::Size => size::read(&member.document()?)
-                .ok_or_else(|| member.mistake("write a size like 4096 or 1.5MiB"))?
-                .into(),
+            Kind::Size => {
+                read_size(&member.document()?).ok_or_else(|| member.mistake("write a size like 4096 or 1.5MiB"))?.into()
+            }
         };
         settings.insert((*name).into(), value);
     }

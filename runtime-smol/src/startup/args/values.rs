@@ -5,12 +5,12 @@ use std::io;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::str::FromStr;
 
-use bytesize::ByteSize;
 use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use clap::{Arg, Command};
 use http_types::Url;
 use lode_core::base::address::{AddressError, DiskId, ServerAddress};
+pub(super) use lode_core::base::size::{SizeError, bytes};
 use lode_core::object::Bucket;
 use lode_smol::catalog::{CatalogUrl, CatalogUrlError};
 
@@ -114,36 +114,6 @@ impl FromStr for ObjectsUrl {
         let query = url.query().map(|query| format!("?{query}")).unwrap_or_default();
         Ok(Self { server, path: url.path().to_owned(), query, has_tls })
     }
-}
-
-/// Parses a number of bytes, with or without a unit.
-///
-/// # Errors
-/// If the text is not a size. The message says how to write one.
-pub(super) fn bytes(text: &str) -> Result<ByteSize, SizeError> {
-    let text = text.trim();
-    if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
-        return text.parse().map(ByteSize).map_err(|_| SizeError::TooLarge);
-    }
-    // Somebody who writes `1.5` has forgotten the unit.
-    if !text.ends_with(|last: char| last.is_ascii_alphabetic()) {
-        return Err(SizeError::NoSize);
-    }
-    match text.parse::<ByteSize>() {
-        // For a size that does not fit into 64 bits, the parser returns the largest one that does.
-        Ok(size) if size.as_u64() == u64::MAX => Err(SizeError::TooLarge),
-        Ok(size) => Ok(size),
-        Err(_) => Err(SizeError::NoSize),
-    }
-}
-
-/// Why a text is not a size.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(super) enum SizeError {
-    #[error("write a number of bytes, or one with a unit: 4096, 64KiB, 1MiB, 10GB")]
-    NoSize,
-    #[error("this is too large: a size must be less than 16 EiB")]
-    TooLarge,
 }
 
 /// Parses one value of a list that is separated by commas. People put spaces behind the commas.
@@ -308,21 +278,5 @@ mod tests {
     fn lists_may_have_spaces() {
         assert_eq!(listed::<u8>(" 7 "), Ok(7));
         assert!(listed::<u8>("7 8").is_err());
-    }
-
-    #[test]
-    fn sizes_have_units() {
-        let size = |text: &str| bytes(text).map(|size| size.as_u64()).ok();
-        assert_eq!(size("1MiB"), Some(1 << 20));
-        assert_eq!(size("1MB"), Some(1_000_000));
-        assert_eq!(size("1.5 GiB"), Some(3 << 29));
-        assert_eq!(size("4096"), Some(4096));
-        for text in ["", "MiB", "-1", "1.5", "1 parsec"] {
-            assert_eq!(bytes(text), Err(SizeError::NoSize), "{text}");
-        }
-        for text in ["99999999999TiB", "16EiB", "16.5 EiB", "18446744073709551616"] {
-            assert_eq!(bytes(text), Err(SizeError::TooLarge), "{text}");
-        }
-        assert_eq!((size("15EiB"), size("18446744073709551615")), (Some(15 << 60), Some(u64::MAX)));
     }
 }
