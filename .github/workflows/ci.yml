@@ -24,15 +24,15 @@ jobs:
       image: rust:1.100-bookworm
       options: --privileged --init --shm-size 1g --volume /dev:/dev --volume /var/tmp:/var/tmp
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
@@ -41,7 +41,7 @@ jobs:
       - if: failure()
         run: tar -czf logs.tar.gz --ignore-failed-read target/tests-run
       - if: failure()
-        uses: actions/upload-artifact@v6
+        uses: actions/upload-artifact@v7
         with:
           name: logs
           path: logs.tar.gz
@@ -51,7 +51,7 @@ jobs:
     timeout-minutes: 20
     container: rust:1.100-bookworm
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: tests/run advisories

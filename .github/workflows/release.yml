@@ -21,7 +21,7 @@ jobs:
     timeout-minutes: 90
     container: rust:1.100-bookworm
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       # Otherwise git refuses the checkout, and `lode --version` lacks the commit.
@@ -38,7 +38,7 @@ jobs:
       - run: runtime-smol/package target/package
       - name: Name the debug symbols after their architecture
         run: mv target/package/lode.debug "target/package/lode-${GITHUB_REF_NAME#v}-$(uname -m).debug"
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: packages-${{ matrix.runner }}
           path: |
@@ -53,7 +53,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           pattern: packages-*
           merge-multiple: true
