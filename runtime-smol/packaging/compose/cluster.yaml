@@ -57,7 +57,8 @@ services:
 
   # Lode keeps nothing in the broker that must outlast a restart.
   rabbitmq:
-    image: rabbitmq:4
+    # The newest series that Lode is tested with.
+    image: rabbitmq:4.2
     environment:
       RABBITMQ_DEFAULT_USER: lode
       RABBITMQ_DEFAULT_PASS: ${RABBITMQ_PASSWORD:?see the head of cluster.yaml}
