@@ -8,6 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+CLONE_NEWUSER = 0x10000000
 PR_CAPBSET_DROP = 24
 PR_SET_NO_NEW_PRIVS = 38
 # The bounding set that Docker gives a container. It lacks SYS_PTRACE, for example.
@@ -35,10 +36,22 @@ def mount_all(root: str, volumes: dict[str, str]) -> None:
         mount("--bind", source, root + place)
 
 
+def enter_user_namespace(id_map: str) -> None:
+    """Only a process outside the namespace may write such a map, so a child stays behind."""
+    process = Path("/proc/self").resolve()
+    script = f'read -r _; for map in {process}/[ug]id_map; do env printf %s "$0" >$map || exit; done'
+    mapper = subprocess.Popen(["sh", "-c", script, id_map], stdin=subprocess.PIPE)
+    assert ctypes.CDLL(None).unshare(CLONE_NEWUSER) == 0
+    mapper.communicate()
+    assert mapper.returncode == 0
+
+
 def main() -> None:
     settings = json.loads(sys.argv[1])
     if settings["mounts"]:
         mount_all(settings["root"], settings["mounts"])
+    if settings["id_map"]:
+        enter_user_namespace(settings["id_map"])
     kept = 0 if settings["drops_capabilities"] else DEFAULT_CAPABILITIES
     for capability in range(int(Path("/proc/sys/kernel/cap_last_cap").read_text()) + 1):
         if not kept >> capability & 1:

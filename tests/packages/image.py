@@ -114,6 +114,8 @@ class DockerContainer(Container):
     user: str | None = None
     drops_capabilities: bool = False
     no_new_privileges: bool = False
+    # For a rootless engine, the lines of uid_map and gid_map.
+    id_map: str | None = None
 
     def enter(self, arguments: Sequence[Word], user: str | None, mounts: dict[str, Path]) -> list[Word]:
         settings = {
@@ -122,6 +124,7 @@ class DockerContainer(Container):
             "user": user or self.user or self.image.config["User"],
             "drops_capabilities": self.drops_capabilities,
             "no_new_privileges": self.no_new_privileges,
+            "id_map": self.id_map,
             "variables": self.variables(),
         }
         return [sys.executable, "-I", Path(__file__).with_name("enter.py"), json.dumps(settings), *arguments]

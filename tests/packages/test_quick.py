@@ -5,7 +5,7 @@ from pathlib import Path
 
 from botocore.exceptions import ClientError
 from harness import folder, read, run, s3, store_and_read
-from volumes import can, can_read_all, like_minio, on_volume, permissions, prepare
+from volumes import HOST_USER, can, can_read_all, like_minio, on_volume, permissions, prepare, rootless
 
 FIXTURE = Path(__file__).parents[1] / "fixtures/minio-2025-one-disk.tar.xz"
 FIXTURE_KEY = ("tester", "tester-secret")
@@ -42,6 +42,16 @@ class Quick(unittest.TestCase):
         container.start(self)
         container.await_health()
         read(s3(), "films")
+
+    def test_a_rootless_engine_leaves_the_directory_to_the_host_user(self) -> None:
+        volume = folder(HOST_USER)
+        volume.chmod(0o700)
+        container = rootless(volume)
+        container.start(self)
+        container.process.await_output("API:")
+        store_and_read(s3())
+        self.assertEqual(volume.stat().st_uid, HOST_USER)
+        self.assertTrue(can(f"{HOST_USER}:{HOST_USER}", "ls && touch note", volume))
 
     def test_minios_files_are_opened_only_as_far_as_the_adoption_needs(self) -> None:
         container = on_volume(like_minio())

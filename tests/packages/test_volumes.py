@@ -6,10 +6,9 @@ from pathlib import Path
 
 from harness import TARGET, Process, attempt, folder, read, run, s3, store_and_read
 from image import image
-from volumes import OF_MINIO, can, can_read_all, like_minio, on_volume, permissions, prepare
+from volumes import GRANT, HOST_USER, OF_MINIO, can, can_read_all, like_minio, on_volume, permissions, prepare, rootless
 
 USER = "1000:1000"
-GRANT = "/usr/libexec/lode/grant-access"
 
 
 def owners(volume: Path) -> dict[str, int]:
@@ -100,6 +99,31 @@ class Volumes(unittest.TestCase):
         container.process.await_output("API:")
         read(s3())
         store_and_read(s3(), "photos")
+
+    def test_a_rootless_engine_leaves_minios_files_to_the_host_user(self) -> None:
+        volume = like_minio()
+        run("chown", "--recursive", f"{HOST_USER}:{HOST_USER}", volume)
+        container = rootless(volume)
+        prepare(container, "server", "/data", "--adopt-minio=free")
+        self.assertEqual(set(owners(volume).values()), {HOST_USER})
+        ended = attempt(*container.command(["sh", "-ec", "cd /data; cat photos/a/xl.meta; rm -r photos .minio.sys"]))
+        self.assertEqual(ended.returncode, 0, ended.stdout)
+
+    def test_a_rootless_engine_hands_over_only_the_store_that_its_root_has_created(self) -> None:
+        # User 1000 can already write to this directory, but not to the store in it.
+        volume = folder(HOST_USER)
+        volume.chmod(0o777)
+        container = rootless(volume)
+        container.user = "0:0"
+        self.serve_twice(container)
+        self.assertEqual(set(owners(volume).values()), {HOST_USER})
+        container.user = None
+        container.start(self)
+        container.process.await_output("API:")
+        read(s3())
+        store_and_read(s3(), "photos")
+        self.assertEqual(volume.stat().st_uid, HOST_USER)
+        self.assertNotEqual((volume / "lode.sys").stat().st_uid, HOST_USER)
 
     def test_an_empty_directory_beside_a_store_is_left_alone(self) -> None:
         disks = {"/data1": folder(), "/data2": folder()}

@@ -3,12 +3,15 @@
 import os
 from pathlib import Path
 
-from harness import KEY, attempt, folder
+from harness import KEY, attempt, folder, run
 from image import DockerContainer, image
 
 OF_MINIO = {"MINIO_ROOT_USER": KEY[0], "MINIO_ROOT_PASSWORD": KEY[1]}
 # With this, the binary ends before it looks at a directory. What has changed by then is the image's doing.
 NO_START = "--threads=none"
+GRANT = "/usr/libexec/lode/grant-access"
+# The user who runs a rootless engine.
+HOST_USER = 1234
 
 
 def on_volume(volume: Path | None = None, variables: dict[str, str] | None = None, **settings: object) -> DockerContainer:
@@ -16,6 +19,13 @@ def on_volume(volume: Path | None = None, variables: dict[str, str] | None = Non
     container = DockerContainer(image("localhost/lode:shell"), OF_MINIO | (variables or {}), **settings)
     container.volume = volume or folder()
     return container
+
+
+def rootless(volume: Path) -> DockerContainer:
+    """The image with a shell in a rootless engine, where HOST_USER is the container's root and so owns the image's files."""
+    grant = folder() / "grant-access"
+    run("install", f"--owner={HOST_USER}", f"--group={HOST_USER}", "--mode=4755", f"{image('localhost/lode:shell').root}{GRANT}", grant)
+    return on_volume(volume, mounts={GRANT: grant}, id_map=f"0 {HOST_USER} 1\n1 100000 65536\n")
 
 
 def like_minio(owner: int = 0, umask: int = 0o077) -> Path:

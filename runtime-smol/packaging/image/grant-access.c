@@ -48,6 +48,8 @@ static const char *const SYSTEM_FILES[] = {
 /* The access that the user needs in a tree, as flags of access(2). */
 struct needs {
     int directories, files;
+    /* Whether the user may become the owner of root's files. */
+    bool may_replace_root;
 };
 
 /* The entry that is being worked on, for messages. Its length also limits the depth of the recursion. */
@@ -122,9 +124,21 @@ static bool has_access(int file, int needed) {
     return access(name, needed) == 0;
 }
 
-/* Gives the user this access to an open file or directory, in a way that lets MinIO keep its own. Root needs no ownership, so
- * the user takes over what root owns. Other owners stay, and the user gets access through the group. */
-static void grant(int file, int access) {
+/* Whether the container's root is also the host's. In a rootless engine it is an ordinary user, the one who runs the engine. */
+static bool has_root_of_host(void) {
+    FILE *map = fopen("/proc/self/uid_map", "r");
+    /* Only a kernel without user namespaces lacks the file. */
+    if (!map) return errno == ENOENT;
+    bool is_found = false;
+    unsigned long inside, outside;
+    while (!is_found && fscanf(map, "%lu %lu %*u", &inside, &outside) == 2) is_found = inside == 0 && outside == 0;
+    fclose(map);
+    return is_found;
+}
+
+/* Gives the user this access to an open file or directory, in a way that lets its owner keep its own. An owner who may not be
+ * replaced stays, and the user gets access through the group. */
+static void grant(int file, int access, bool may_replace_root) {
     if (has_access(file, access)) return;
     struct stat status;
     if (fstat(file, &status) != 0) return fail(strerror(errno));
@@ -133,7 +147,7 @@ static void grant(int file, int access) {
     }
     mode_t mode = status.st_mode & (S_ISDIR(status.st_mode) ? 07777 : 0777);
     bool is_done;
-    if (status.st_uid == 0 || status.st_uid == USER) {
+    if (status.st_uid == USER || (status.st_uid == 0 && may_replace_root)) {
         is_done = fchmod(file, mode | access << 6) == 0 && fchown(file, USER, -1) == 0;
     } else {
         is_done = fchown(file, -1, getgid()) == 0 && fchmod(file, mode | access << 3) == 0;
@@ -162,7 +176,7 @@ static void grant_in_tree(int parent, const char *name, int mount, struct needs 
     } else if (is_directory) {
         grant_in_directory(entry, mount, needs, false);
     } else {
-        grant(entry, needs.files);
+        grant(entry, needs.files, needs.may_replace_root);
     }
     if (entry != -1) close(entry);
     path[length] = '\0';
@@ -176,7 +190,7 @@ static void grant_in_directory(int directory, int mount, struct needs needs, boo
     }
     if (errno != 0) fail(strerror(errno));
     closedir(entries);
-    grant(directory, needs.directories);
+    grant(directory, needs.directories, needs.may_replace_root);
 }
 
 static bool is_in_volume(int directory) {
@@ -240,9 +254,15 @@ static void prepare(int directory, enum job job) {
     /* The server refuses all other directories, and says why. A store of another user may be in use. */
     if (has_store ? store.st_uid != 0 && store.st_uid != USER : !adopts && !is_empty_tree(directory, 100)) return;
 
-    grant(directory, FULL_ACCESS);
-    if (adopts) grant_in_directory(directory, mount, (struct needs){job == FREE ? FULL_ACCESS : READ_AND_ENTER, R_OK}, true);
-    if (has_store && store.st_uid == 0) grant_in_tree(directory, "lode.sys", mount, (struct needs){FULL_ACCESS, R_OK | W_OK});
+    /* The host's root needs no ownership, but the user of a rootless engine would be locked out without it. */
+    bool may_replace_root = has_root_of_host();
+    struct needs in_minio = {.directories = job == FREE ? FULL_ACCESS : READ_AND_ENTER, .files = R_OK, .may_replace_root = may_replace_root};
+    /* The server changes the modes of its own files, which only their owner may do. */
+    struct needs in_store = {.directories = FULL_ACCESS, .files = R_OK | W_OK, .may_replace_root = true};
+
+    grant(directory, FULL_ACCESS, may_replace_root);
+    if (adopts) grant_in_directory(directory, mount, in_minio, true);
+    if (has_store && store.st_uid == 0) grant_in_tree(directory, "lode.sys", mount, in_store);
 }
 
 int main(int count, char **arguments) {
