@@ -26,12 +26,12 @@ from harness import (
 )
 
 MONITORING = PACKAGING / "monitoring"
-# This series exists only while the broker is away.
 # These problems need a restart or a certificate, so their rules get made-up series.
 OF_SECRETS = {
     'lode_verdict{job="lode",cause="encryption_key_missing",level="critical"}': "LodeEncryptionKeyMissing",
     'lode_tls_certificate_expiring{job="lode"}': "LodeCertificateExpires",
 }
+# This series exists only while the broker is away.
 OF_BROKER = 'lode_verdict{cause="bus"}'
 
 
@@ -126,7 +126,7 @@ class Monitoring(unittest.TestCase):
                 prometheus = self.watch_a_server_without_its_broker()
             self.assertEqual(rule["health"], "ok", rule)
             without_threshold = re.fullmatch(r"(.*) (==|<|>) [\d.]+( and on \(job\) lode_verdict\S+)?", rule["query"]).group(1)
-            if rule["name"] not in ("LodeNeedsAttention", *OF_SECRETS.values()):
+            if rule["name"] not in ("LodeNeedsAttention", "LodeCatalogStandbyMissing", *OF_SECRETS.values()):
                 prometheus.await_series(without_threshold)
 
     def test_a_second_site_that_lags_raises_one_alert_for_all_servers(self) -> None:
@@ -136,6 +136,20 @@ class Monitoring(unittest.TestCase):
         case = {
             "interval": "1m",
             "input_series": [{"series": one, "values": "0+60x20 0 0"} for one in series],
+            "promql_expr_test": [{"expr": firing, "eval_time": time, "exp_samples": found} for time, found in expected.items()],
+        }
+        (file := folder() / "test.yml").write_text(json.dumps({"rule_files": [str(MONITORING / "alerts.yml")], "tests": [case]}))
+        run("promtool", "test", "rules", file)
+
+    def test_a_lost_standby_raises_an_alert_until_it_is_back(self) -> None:
+        # A standby that reconnects counts twice for a moment. Then one is away from the 61st minute to the 180th.
+        standbys = "2x19 3 2x39 1x119 2x10"
+        firing = 'count(ALERTS{alertname="LodeCatalogStandbyMissing",alertstate="firing"})'
+        one = [{"labels": "{}", "value": 1}]
+        expected = {"60m": [], "63m": [], "70m": one, "179m": one, "185m": []}
+        case = {
+            "interval": "1m",
+            "input_series": [{"series": f'lode_catalog_standbys{{job="lode",instance="{name}"}}', "values": standbys} for name in "ab"],
             "promql_expr_test": [{"expr": firing, "eval_time": time, "exp_samples": found} for time, found in expected.items()],
         }
         (file := folder() / "test.yml").write_text(json.dumps({"rule_files": [str(MONITORING / "alerts.yml")], "tests": [case]}))

@@ -44,6 +44,17 @@ groups:
           summary: "The catalog lacks {{ $value }} of its copies"
           description: A new copy is still being filled, or no disk can take one. `lode status` shows what to do.
 
+      - alert: LodeCatalogStandbyMissing
+        # Lode does not know how many standbys there should be, so this takes the most that stayed for ten minutes in the last week.
+        expr: >-
+          max by (job) (max_over_time(min_over_time(lode_catalog_standbys[10m])[7d:10m]))
+          - max by (job) (lode_catalog_standbys) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "PostgreSQL's primary has lost {{ $value }} of its standbys"
+          description: "`lode status` lists those that are left. Start the missing standby soon; if it falls too far behind, it needs a new copy of the database."
+
       - alert: LodeDiskDead
         expr: min by (job, server, folder) (lode_disk_up) == 0
         for: 1m
