@@ -92,7 +92,7 @@ class FromMinio(VerdictCase):
                     self.assertEqual(signed("GET", s3.generate_presigned_url("get_object", at), None).data, b"mine")
                 self.assertEqual(code_of(s3.put_object, Bucket="data", Key="other/a"), "AccessDenied")
 
-                grant = policy(("Allow", "s3:PutObject", "shared/*"))
+                grant = policy(("Allow", ["s3:PutObject", "s3:PutObjectAcl"], "shared/*"))
                 grant["Statement"][0]["Principal"] = {"AWS": f"arn:aws:iam::000000000000:user/{name}"}
                 self.store.s3.put_bucket_policy(Bucket="shared", Policy=json.dumps(grant))
                 s3.put_object(Bucket="shared", Key="a", ACL="bucket-owner-read")

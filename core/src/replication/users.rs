@@ -174,7 +174,9 @@ async fn import_users(
         } else if !export.has_access_key(key.id) {
             let is_kept = keeps_local_changes && record.is_changed(&subject);
             if is_kept || !export.is_complete() || !record.was_created_for(&subject, address) {
-                notes.add(State::Differs, advice_for_extra_key(&key));
+                if !key.has_disabled_owner {
+                    notes.add(State::Differs, advice_for_extra_key(&key));
+                }
                 continue;
             }
             if may_write {

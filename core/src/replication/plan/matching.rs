@@ -51,13 +51,25 @@ impl Planner<'_> {
         } else if is_listed_alike {
             return true;
         } else {
-            origin.time == original.time || is_same_second_of_file(origin.time, original)
+            origin.time == original.time || self.differs_only_in_precision(copy, original)
         };
         // An access key that may not list versions sees no IDs.
         let is_id_unknown = self.rules.import.is_current_only && !self.source_has_versions;
         let is_same_id = original.id == origin_id(copy) || original.id == source_id(copy);
         let does_id_fit = is_id_unknown || origin.id.is_none() || is_same_id;
         is_same_write && does_id_fit && origin.etag == original.etag.parse().ok()
+    }
+
+    /// Whether an import may have recorded the original's time with another precision than it is listed with now.
+    ///
+    /// A running MinIO lists milliseconds, and its directories are listed in seconds. Release 0.2.0 has recorded the times of plain
+    /// files in seconds too. Without an ETag, the import also compares the content of such a copy.
+    fn differs_only_in_precision(&self, copy: &Listed, original: &Listed) -> bool {
+        let in_seconds = |time: WallTime| WallTime::from_millis(time.as_millis() / 1000 * 1000);
+        let recorded = original_time(copy);
+        let is_file = original.etag.is_empty() && !original.is_marker;
+        let may_differ = self.is_import() && (is_file || !self.is_from_source(copy));
+        may_differ && (recorded == in_seconds(original.time) || in_seconds(recorded) == original.time)
     }
 
     /// Compares by size and ETag. This is the fallback for versions that have no origin at a target other than Lode: delete markers,
@@ -117,12 +129,6 @@ pub(super) fn source_id(copy: &Listed) -> &str {
         Some((without_suffix, _)) if is_replica => without_suffix,
         Some(_) | None => id,
     }
-}
-
-/// Release 0.2.0 has recorded the time of a file in whole seconds. The import compares the content of such a copy.
-fn is_same_second_of_file(recorded: WallTime, original: &Listed) -> bool {
-    let is_file = original.etag.is_empty() && !original.is_marker;
-    is_file && recorded.as_millis() == original.time.as_millis() / 1000 * 1000
 }
 
 const fn has_same_kind_and_size(one: &Listed, other: &Listed) -> bool {

@@ -58,10 +58,12 @@ struct StatusUpdate {
     new_status: &'static str,
 }
 
-/// A user or a service account that can sign requests in this store.
+/// A user or a service account that is enabled in this store.
 pub(super) struct ActiveKey<'a> {
     pub(super) kind: ItemKind,
     pub(super) id: &'a str,
+    /// Such a service account cannot sign requests now, but can again once the import enables its owner.
+    pub(super) has_disabled_owner: bool,
 }
 
 impl Existing {
@@ -95,23 +97,26 @@ impl Existing {
     /// The enabled users, and then the enabled service accounts. This leaves out the import's own access key, and people who sign
     /// in through an identity provider together with their service accounts.
     pub(super) fn active_keys(&self) -> Vec<ActiveKey<'_>> {
-        let is_relevant = |user: &User| user.status != "disabled" && user.signs_on_as.is_null();
+        let is_disabled = |user: &User| user.status == "disabled";
+        let is_local = |user: &User| user.signs_on_as.is_null();
         let mut keys = Vec::new();
         for (name, user) in &self.users {
-            if is_relevant(user) {
-                keys.push(ActiveKey { kind: ItemKind::User, id: name });
+            if is_local(user) && !is_disabled(user) {
+                keys.push(ActiveKey { kind: ItemKind::User, id: name, has_disabled_owner: false });
             }
         }
         for (owner, owned) in &self.keys_by_owner {
             // The root key owns service accounts too, but is not among the users.
-            if !self.users.get(owner).is_none_or(is_relevant) {
+            let owner = self.users.get(owner);
+            if !owner.is_none_or(is_local) {
                 continue;
             }
+            let has_disabled_owner = owner.is_some_and(is_disabled);
             for account in &owned.service_accounts {
                 if account.account_status == "on"
                     && let Some(id) = &account.access_key
                 {
-                    keys.push(ActiveKey { kind: ItemKind::ServiceAccount, id });
+                    keys.push(ActiveKey { kind: ItemKind::ServiceAccount, id, has_disabled_owner });
                 }
             }
         }

@@ -135,7 +135,7 @@ impl Volume {
                 element.shown("LastModified", Timestamp(time));
                 element.optional("LodeBackdated", may_be_backdated(file).then_some(""));
             } else {
-                // Lode lists whole seconds too, so the copy is recognized even if it has come from the running MinIO.
+                // Existing copies have recorded this time, and are recognized by it.
                 element.shown("LastModified", XmlTime(time));
             }
             match &opened {
