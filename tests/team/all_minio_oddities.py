@@ -19,7 +19,8 @@ class RunningMinio(DirectoriesCase):
         minio = self.new_minio(6, VARIABLES)
         expected = write_oddities(minio)
         minio.start()
-        self.assertIn("as after renaming its directory", Importer(self, self.store, minio.url, "--source-ca", minio.ca).text("--yes"))
+        told = Importer(self, self.store, minio.url, "--source-ca", minio.ca).text("--yes", "--trust-listing")
+        self.assertIn("as after renaming its directory", told)
         self.assertEqual(read_all(self.store.s3), expected)
 
         key_file = self.store.folder / "far.key"

@@ -16,7 +16,7 @@ use super::report::Outcome;
 use super::{Import, Step};
 use crate::replication::listing::{Detail, Histories, read_history};
 use crate::replication::plan::Planner;
-use crate::replication::{KeyEvents, Mirror, Tally, version_address};
+use crate::replication::{KeyEvents, Kind, Mirror, Tally, version_address};
 use crate::s3::client::{BoxFuture, Error, Listed, Remote};
 
 /// Each batch costs a few syncs on every disk.
@@ -70,6 +70,9 @@ pub trait OldFiles: Send {
     /// Deletes the files of these keys. Once it has begun, a later run must complete the deletion.
     fn free<'a>(&'a mut self, bucket: &'a str, keys: Vec<String>) -> BoxFuture<'a, Result<(), Error>>;
 
+    /// A version of this key was copied with altered headers. No later pass reports that, because the files are gone by then.
+    fn altered(&mut self, _bucket: &str, _key: &str, _how: &str) {}
+
     /// A key with these versions has passed all checks, or stays for this reason.
     fn checked(&mut self, bucket: &str, key: &str, versions: &Tally, kept: Option<&KeptBecause>);
 }
@@ -79,6 +82,8 @@ struct SourceKey {
     key: String,
     history: Vec<Listed>,
     is_left_behind: bool,
+    /// How the headers of its new copies differ from those of their originals.
+    alterations: Vec<&'static str>,
 }
 
 impl SourceKey {
@@ -146,10 +151,14 @@ impl Import {
             if batch.is_empty() {
                 return Ok(());
             }
-            let checks = batch.into_iter().map(|key| async move { (check_key(mirror, &key, if_absent).await, key) });
+            let checks =
+                batch.into_iter().map(|mut key| async move { (check_key(mirror, &mut key, if_absent).await, key) });
             let mut checks = stream::iter(checks).buffer_unordered(self.options.at_a_time.max(1)).boxed();
             let mut safe_keys = Vec::new();
-            while let Some((checked, SourceKey { key, history, .. })) = checks.next().await {
+            while let Some((checked, SourceKey { key, history, alterations, .. })) = checks.next().await {
+                for how in alterations {
+                    old_files.altered(bucket, &key, how);
+                }
                 let kept = checked?;
                 old_files.checked(bucket, &key, &Tally::count_source(&history), kept.as_ref());
                 if kept.is_none() {
@@ -175,13 +184,18 @@ async fn next_key(
 ) -> Result<Option<SourceKey>, Error> {
     let Some(key) = histories.peek().await?.map(String::from) else { return Ok(None) };
     let history = histories.take(&key).await?;
-    Ok(Some(SourceKey { is_left_behind: old_files.is_left_behind(bucket, &key), key, history }))
+    Ok(Some(SourceKey {
+        is_left_behind: old_files.is_left_behind(bucket, &key),
+        key,
+        history,
+        alterations: Vec::new(),
+    }))
 }
 
 /// Returns why the key must stay, or `None` if it may be freed. Fails if other keys would fail too.
 async fn check_key(
     mirror: Option<&Mirror>,
-    key: &SourceKey,
+    key: &mut SourceKey,
     if_absent: IfAbsent,
 ) -> Result<Option<KeptBecause>, Error> {
     if !key.is_left_behind {
@@ -194,7 +208,7 @@ async fn check_key(
 
 async fn copy_and_verify(
     mirror: Option<&Mirror>,
-    key: &SourceKey,
+    key: &mut SourceKey,
     if_absent: IfAbsent,
 ) -> Result<Option<KeptBecause>, Error> {
     if let Some(cause) = key.history.iter().find_map(|version| version.unreadable.clone()) {
@@ -203,7 +217,12 @@ async fn copy_and_verify(
     let Some(mirror) = mirror else { return Ok((if_absent != IfAbsent::Free).then_some(KeptBecause::Absent)) };
     if if_absent == IfAbsent::Copy {
         // Whatever this fails to copy is found to be absent below.
-        Box::pin(mirror.key(&key.key, &KeyEvents::default(), &mut BTreeMap::new())).await?;
+        let (_, differences) = Box::pin(mirror.key(&key.key, &KeyEvents::default(), &mut BTreeMap::new())).await?;
+        for difference in differences {
+            if let Kind::Altered(how) = difference.kind {
+                key.alterations.push(how);
+            }
+        }
     }
     match Box::pin(mirror.verify_copies(key, if_absent)).await {
         Err(error) if !error.is_transient() && !error.is_general() => {

@@ -317,6 +317,10 @@ impl OldFiles for FreedFiles<'_> {
         Box::pin(async move { self.freeing.free(bucket, &keys).map_err(|failure| freeing::to_error(&failure)) })
     }
 
+    fn altered(&mut self, bucket: &str, key: &str, how: &str) {
+        tracing::warn!("{}", for_people(&format!("{bucket}/{key}: {how}")));
+    }
+
     fn checked(&mut self, bucket: &str, key: &str, versions: &Tally, kept: Option<&KeptBecause>) {
         self.target.progress.state().freed_versions += versions.versions;
         if let Some(KeptBecause::Unverified(cause)) = kept {
