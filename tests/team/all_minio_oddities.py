@@ -34,7 +34,9 @@ class RunningMinio(DirectoriesCase):
             for key in keys:
                 found = read_exactly(far.s3, "headers", key, "null")
                 found.pop("x-amz-meta-lode-origin", None)
-                self.assertEqual(found, expected[f"headers/{key} null"])
+                is_encoded = key == "controls" and isinstance(far, Minio)
+                encoded = {"x-amz-meta-next-line": "=?UTF-8?B?YcKFYg==?="} if is_encoded else {}
+                self.assertEqual(found, expected[f"headers/{key} null"] | encoded)
 
     def test_copies_with_an_inherited_context_come_although_minio_cannot_read_them(self) -> None:
         minio = self.new_minio(1, KMS)

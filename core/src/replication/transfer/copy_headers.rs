@@ -1,7 +1,7 @@
 //! Chooses the headers that give a copy everything that its original has besides the content.
 
 use alloc::boxed::Box;
-use alloc::string::ToString as _;
+use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
 use super::Transfer;
@@ -85,10 +85,11 @@ impl Transfer<'_> {
                 }
                 Headers::NOT_UTF8 if takes_any_header => headers.push(name, value),
                 name if name.starts_with(MINIO_META) => headers.push(name, value),
-                name if name.starts_with(METADATA_PREFIX) && !takes_any_header => {
+                name if name.starts_with(METADATA_PREFIX) && !mirror.is_target_lode() => {
                     let bytes = head.bytes_of(name, value);
+                    let is_refused = !takes_any_header && str::from_utf8(&bytes).is_err();
                     // Amazon would read raw UTF-8 as Latin-1.
-                    if mirror.target.is_amazon() || str::from_utf8(&bytes).is_err() {
+                    if mirror.target.is_amazon() || is_refused || has_unusual_space(&bytes) {
                         headers.push(name, header_text::of_foreign_metadata(&bytes));
                     } else {
                         headers.push(name, value);
@@ -139,4 +140,9 @@ impl Transfer<'_> {
             None
         }
     }
+}
+
+/// Whether the value has white space beyond ASCII. MinIO signs that as a plain space, so it would refuse our signature.
+fn has_unusual_space(value: &[u8]) -> bool {
+    String::from_utf8_lossy(value).chars().any(|character| character.is_whitespace() && !character.is_ascii())
 }
