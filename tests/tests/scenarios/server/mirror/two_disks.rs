@@ -130,3 +130,50 @@ fn after_a_loss_while_stopped_the_store_only_reads_on_request_until_it_is_recove
     assert_holds(&store, 1..11);
     let _ = store.send("GET", "/photos/0", "").expect(404);
 }
+
+#[test]
+#[ignore = "a variation of another test: tests/run --all"]
+fn a_start_replaces_the_disk_that_the_server_went_on_without() {
+    let mut store = stopped();
+    store.start();
+    fs::rename(&store.folders[0], store.scratch.join("unplugged")).unwrap();
+    await_voters(&store, 1);
+    store.stop();
+
+    fs::create_dir(&store.folders[0]).unwrap();
+    store.start();
+    assert_no_recovery(&store);
+    assert_holds(&store, 0..10);
+    await_voters(&store, 2);
+}
+
+#[test]
+#[ignore = "a variation of another test: tests/run --all"]
+fn a_disk_that_went_on_alone_and_was_given_up_returns_with_its_writes() {
+    let mut store = stopped();
+    let unplugged = store.scratch.join("unplugged");
+    let put = |store: &OneMachine, body: &str| _ = store.send("PUT", "/photos/both", body).expect(200);
+    store.start();
+    fs::rename(&store.folders[1], &unplugged).unwrap();
+    await_voters(&store, 1);
+    store.stop();
+    store.start();
+    fill(&store, 10..11);
+    // These versions get higher numbers than the later one on the other disk.
+    (0..3).for_each(|_| put(&store, "earlier"));
+    store.stop();
+
+    fs::rename(&unplugged, &store.folders[1]).unwrap();
+    fs::rename(&store.folders[0], &unplugged).unwrap();
+    store.options.push("--recover-without-missing-disks".into());
+    store.start();
+    fill(&store, 11..12);
+    put(&store, "later");
+    store.stop();
+
+    store.options.pop();
+    fs::rename(&unplugged, &store.folders[0]).unwrap();
+    store.start();
+    assert_holds(&store, 0..12);
+    assert_eq!(store.send("GET", "/photos/both", "").expect(200).text(), "later");
+}
