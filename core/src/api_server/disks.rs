@@ -114,11 +114,10 @@ impl ApiServer {
         self.membership.member(home)?.health().has_stuck_disk().then_some(home)
     }
 
-    /// Whether this new disk holds all that it should: it works, and a current count has found all copies.
+    /// Whether this new disk holds all that it should: it works, and a count has found all copies.
     #[must_use]
     pub fn is_filled(&self, disk: DiskId) -> bool {
-        let audited = self.upkeep().and_then(|upkeep| upkeep.audited).filter(|audited| !audited.is_outdated);
-        let is_complete = audited.is_some_and(|audited| audited.tally.short == 0 && audited.tally.awaited == 0);
+        let is_complete = self.upkeep.as_ref().is_some_and(|upkeep| upkeep.has_found_all_copies());
         // Until a disk is given up, its copies may count.
         let is_awaited = |(_, member): (_, &Member)| member.health().sick_by_own_word().is_some();
         is_complete

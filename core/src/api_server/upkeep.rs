@@ -170,6 +170,10 @@ impl Upkeep {
         self.tasks.check.has_unchecked_loss()
     }
 
+    pub(super) fn has_found_all_copies(&self) -> bool {
+        self.tasks.check.has_found_all_copies()
+    }
+
     pub(super) fn is_count_older_than_loss(&self) -> bool {
         self.tasks.check.is_count_older_than_loss()
     }

@@ -115,6 +115,8 @@ struct Count {
     repairs_before: Option<u64>,
     /// Whether something has changed since the count began.
     is_outdated: bool,
+    /// Whether that was more than the work of repairs, which leave no blob with fewer copies than it should have.
+    may_miss_losses: bool,
 }
 
 impl Task for CopyCheck {
@@ -155,8 +157,13 @@ impl Task for CopyCheck {
         if scope == Scope::All(None) && self.count.is_none() {
             self.silent = None;
             self.early_counts -= u8::from(is_early);
-            self.count =
-                Some(Count { began: context.now, census: Census::default(), repairs_before: None, is_outdated: false });
+            self.count = Some(Count {
+                began: context.now,
+                census: Census::default(),
+                repairs_before: None,
+                is_outdated: false,
+                may_miss_losses: false,
+            });
             let max_age = (context.now - self.changed_at).min(context.state.config.audit_every / 2);
             context.pass_begins(Duty::CopyCheck(None), max_age);
         } else if let Scope::On(server, None) = &scope {
@@ -284,11 +291,31 @@ impl CopyCheck {
         self.agenda.add_blob(blob, most);
     }
 
-    /// Marks the figures as outdated and schedules a new count, because data servers came or went, or copies were made
-    /// or removed.
+    /// Marks the figures as outdated and schedules a new count, because data servers came, went or have lost copies.
     pub(super) fn figures_change(&mut self, now: Instant) {
+        self.note_possible_losses();
+        self.copies_were_repaired(now);
+    }
+
+    fn note_possible_losses(&mut self) {
+        let last = self.last.as_mut().map(|(last, _)| last);
+        for count in last.into_iter().chain(&mut self.count) {
+            count.may_miss_losses = true;
+        }
+    }
+
+    /// Whether the last count has found all copies, and none can have been lost since. Later repairs do not matter: on a busy
+    /// store, they may outdate every count.
+    pub(super) fn has_found_all_copies(&self) -> bool {
+        self.last.as_ref().is_some_and(|(last, _)| !last.may_miss_losses && last.census.tally().short == 0)
+    }
+
+    /// Marks the figures as outdated and schedules a new count, because repairs have made or removed copies.
+    pub(super) fn copies_were_repaired(&mut self, now: Instant) {
         self.changed_at = now;
-        self.silent = None;
+        if self.silent.take().is_some() {
+            self.note_possible_losses();
+        }
         if let Some(count) = &mut self.count {
             count.is_outdated = true;
         }
@@ -323,7 +350,7 @@ impl CopyCheck {
     /// A member has not worked since this time. A new count follows, unless one has begun since.
     pub(super) fn has_failed(&mut self, since: Instant, now: Instant) {
         let latest = self.count.as_ref().or(self.last.as_ref().map(|(last, _)| last));
-        if latest.is_some_and(|count| count.began <= since && !count.is_outdated) {
+        if latest.is_some_and(|count| count.began <= since && !count.may_miss_losses) {
             self.figures_change(now);
         }
     }
@@ -555,7 +582,8 @@ impl CopyCheck {
         }
         self.last = Some((count, at));
         if is_outdated {
-            self.figures_change(context.now);
+            // This schedules the next count. The cause of the change is already recorded.
+            self.copies_were_repaired(context.now);
         }
     }
 }

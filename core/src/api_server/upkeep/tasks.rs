@@ -223,7 +223,7 @@ impl Tasks {
             News::Tombstones(paths, blobs) => self.tombstones = Tombstones { paths, blobs },
             News::Repaired { ended, has_changed_copies } => {
                 if has_changed_copies {
-                    self.check.figures_change(now);
+                    self.check.copies_were_repaired(now);
                 }
                 for Ended { blob, next, moved_bytes } in ended {
                     moved_bytes.into_iter().for_each(|bytes| self.rebalance.moved(bytes));

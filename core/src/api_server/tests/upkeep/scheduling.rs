@@ -236,6 +236,26 @@ fn a_slow_count_is_repeated_as_soon_as_its_repairs_have_ended() {
     assert_eq!(cluster.apis[0].upkeep().unwrap().audited.unwrap().tally.short, 0);
 }
 
+#[test]
+fn a_complete_count_holds_through_repairs_but_not_through_a_loss() {
+    let mut cluster = with(3, 3, &UpkeepConfig { audit_every: 100 * MINUTE, ..upkeep() });
+    let is_complete = |cluster: &Cluster| cluster.apis[0].upkeep.as_ref().unwrap().has_found_all_copies();
+    cluster.put("old", &[1, 2, 3]);
+    cluster.pass(MINUTE);
+    let new = cluster.put("new", &[1, 2]);
+    cluster.apis[0].upkeep.as_mut().unwrap().look_at_blob(new);
+    // The upkeep wakes with the next heartbeat.
+    let is_outdated = (0..30).any(|_| {
+        cluster.pass(SECOND);
+        cluster.apis[0].upkeep().unwrap().audited.unwrap().is_outdated
+    });
+    assert!(is_outdated);
+    assert!(is_complete(&cluster));
+    cluster.stops(1);
+    cluster.pass(15 * SECOND);
+    assert!(!is_complete(&cluster));
+}
+
 /// The catalog may have been reset to an older state without anyone noticing.
 #[test]
 fn what_the_catalog_has_never_heard_of_is_set_aside_for_a_while() {
