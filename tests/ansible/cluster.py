@@ -14,10 +14,13 @@ from typing import Any
 
 import boto3
 from botocore.config import Config
-from hosts import DISKS, LOGS, Host, run, until
+from hosts import DEBIAN, DISKS, LOGS, TARGET, Host, run, until
 
 PLAYBOOK = Path(__file__).resolve().parents[2] / "runtime-smol/packaging/ansible"
 PACKAGE = Path(os.environ["LODE_PACKAGE"])
+# Each release of Debian is tested with the version of Ansible that it comes with.
+ANSIBLE = {"12": "ansible-playbook", "13": TARGET / "python/bin/ansible-playbook"}[DEBIAN]
+POSTGRESQL = {"12": "15", "13": "17"}[DEBIAN]
 
 
 @dataclass
@@ -80,7 +83,7 @@ class Cluster:
         """Runs the playbook with its most talkative options, and checks that it prints no secret."""
         self.runs += 1
         log = LOGS / f"playbook-{self.runs}.log"
-        command = ["ansible-playbook", "-vvv", "--diff", "--inventory", self.write_inventory(), "--extra-vars", json.dumps(variables)]
+        command = [ANSIBLE, "-vvv", "--diff", "--inventory", self.write_inventory(), "--extra-vars", json.dumps(variables)]
         # A connection that is kept for the next run would hang if its host has been killed since.
         home = tempfile.mkdtemp()
         environment = {"PATH": os.environ["PATH"], "LANG": "C.UTF-8", "HOME": home, "ANSIBLE_HOME": home, "TMPDIR": home}
@@ -138,7 +141,7 @@ class Cluster:
     def database_roles(self, observer: Host) -> dict[str, str]:
         """Maps the names of the hosts where PostgreSQL runs to `leader`, `sync_standby` or `replica`."""
         members = self.ask_service(observer, 8008, "/cluster").get("members", [])
-        return {member["name"]: member["role"] for member in members if member["state"] == "running"}
+        return {member["name"]: member["role"] for member in members if member["state"] in ["running", "streaming"]}
 
     def host_with_role(self, role: str) -> Host:
         roles = self.database_roles(self.service_hosts[0])

@@ -11,7 +11,8 @@ from pathlib import Path
 from typing import TypeVar
 
 TARGET = Path(os.environ["LODE_TARGET"])
-LOGS = TARGET / "tests-run/ansible"
+DEBIAN = os.environ["LODE_DEBIAN"]
+LOGS = TARGET / f"tests-run/ansible-{DEBIAN}"
 DISKS = ["/mnt/d1", "/mnt/d2"]
 BRIDGE = "hosts"
 NETWORK = "10.0.0"
@@ -61,7 +62,7 @@ class Host:
         self.groups: list[Path] = []
         for part in ["root", "upper", "work"]:
             (self.directory / part).mkdir()
-        layers = f"lowerdir={TARGET}/debian-hosts,upperdir={self.directory}/upper,workdir={self.directory}/work"
+        layers = f"lowerdir={TARGET}/debian-hosts-{DEBIAN},upperdir={self.directory}/upper,workdir={self.directory}/work"
         run("mount", "-t", "overlay", "-o", layers, "overlay", self.root)
         for disk in DISKS:
             mount_memory(self.directory / Path(disk).name)

@@ -3,14 +3,15 @@
 import os
 import shutil
 import socket
+import ssl
 import time
 import unittest
 import urllib.error
 from concurrent.futures import ThreadPoolExecutor
 
 import pika
-from cluster import PACKAGE, Cluster
-from hosts import DISKS, LOGS, Host, create_bridge, run, until
+from cluster import PACKAGE, POSTGRESQL, Cluster
+from hosts import DEBIAN, DISKS, LOGS, Host, create_bridge, run, until
 from load import BUCKET, Ledger, Load, UnavailableError
 
 AIM_SECONDS = 30
@@ -21,6 +22,7 @@ LEASE_SECONDS = 20
 # Enough for a Patroni to give up on a dead etcd member and run several cycles.
 HEAD_START_SECONDS = 15
 FAULTS = {"killed": (Host.kill, Host.boot), "frozen": (Host.freeze, Host.thaw), "cut off": (Host.cut_off, Host.reconnect)}
+COUNT_SLOTS = "SELECT count(*) FROM pg_replication_slots"
 GET = """
 import ssl, sys, urllib.request
 context = ssl.create_default_context(cafile="/etc/lode/ca.crt")
@@ -103,7 +105,7 @@ class Playbook(unittest.TestCase):
         for host in cluster.hosts:
             self.assertEqual(cluster.s3(host).get_object(Bucket=BUCKET, Key="encrypted")["Body"].read(), content)
             self.assertEqual(host.run("cd /; runuser -u postgres -- psql -Atc 'SHOW data_checksums'"), "on\n")
-            self.assertEqual(host.run("ls /var/lib/postgresql/15"), "lode\n")
+            self.assertEqual(host.run(f"ls /var/lib/postgresql/{POSTGRESQL}"), "lode\n")
         self.assertIs(cluster.ask_service(cluster.hosts[0], 8008, "/config")["synchronous_mode_strict"], True)
         self.assertEqual({file.stat().st_mode & 0o777 for file in cluster.secrets.iterdir()}, {0o600})
         cluster.wait_until_whole()
@@ -112,6 +114,77 @@ class Playbook(unittest.TestCase):
         before = self.starts(self.cluster.hosts)
         self.assert_no_changes()
         self.assertEqual(self.starts(self.cluster.hosts), before)
+
+    def test_03_it_renews_certificates_and_drops_the_slots_of_an_earlier_installation(self):
+        cluster = self.cluster
+        too_long, expiring, _ = cluster.hosts
+        primary = cluster.host_with_role("leader")
+        primary.run("patronictl -c /etc/patroni/config.yml edit-config --set postgresql.use_slots=true --force")
+        until("both standbys use a slot", lambda: cluster.sql(primary, f"{COUNT_SLOTS} WHERE active") == "2\n")
+        self.reissue(too_long, "lode", days=3650)
+        self.reissue(expiring, "lode", days=300)
+        self.reissue(expiring, "services", days=300)
+        replaced = self.serial(expiring)
+        before = self.starts(cluster.hosts, "lode etcd patroni")
+
+        cluster.playbook()
+        until("the slots are gone", lambda: cluster.sql(primary, COUNT_SLOTS) == "0\n")
+        for host, port in [(too_long, 9000), (expiring, 9000), (expiring, 9002)]:
+            until(f"port {port} has a new certificate", lambda host=host, port=port: 800 < self.valid_days(host, port) <= 825)
+        renewed = self.serial(expiring)
+        self.assertNotEqual(renewed, replaced)
+        for port in [2379, 5671, 8008]:
+            until(f"port {port} has a new certificate", lambda port=port: self.served(expiring, port)["serialNumber"] in renewed)
+        self.assertEqual(self.starts(cluster.hosts, "lode etcd patroni"), before)
+        cluster.wait_until_whole()
+
+    def reissue(self, host, kind, days):
+        """Gives a certificate another lifetime. Lode's is also put to use."""
+        secrets = self.cluster.secrets
+        file = secrets / f"{kind}-{host.address}.pem"
+        issuer = ["-CA", secrets / "ca.crt", "-CAkey", secrets / "ca.key"]
+        extensions = ["-addext", f"subjectAltName=IP:{host.address}", "-addext", "basicConstraints=CA:FALSE"]
+        certificate = run("openssl", "req", "-x509", *issuer, "-key", file, "-subj", f"/CN={kind}", "-days", str(days), *extensions)
+        file.write_text(run("openssl", "pkey", "-in", file) + certificate)
+        if kind == "lode":
+            (host.root / "etc/lode/lode.pem").write_text(file.read_text())
+            until(f"{host.name} serves it", lambda: self.valid_days(host, 9000) == days)
+
+    def serial(self, host):
+        return run("openssl", "x509", "-in", self.cluster.secrets / f"services-{host.address}.pem", "-noout", "-serial")
+
+    def served(self, host, port):
+        """The certificate that a port presents."""
+        context = self.cluster.tls(f"services-{host.address}.pem")
+        with context.wrap_socket(socket.create_connection((host.address, port), timeout=30), server_hostname=host.address) as connection:
+            return connection.getpeercert()
+
+    def valid_days(self, host, port):
+        certificate = self.served(host, port)
+        return (ssl.cert_time_to_seconds(certificate["notAfter"]) - ssl.cert_time_to_seconds(certificate["notBefore"])) / 86400
+
+    def test_04_a_standby_that_cannot_start_holds_back_no_log(self):
+        cluster = self.cluster
+        primary, standby = (cluster.host_with_role(role) for role in ["leader", "replica"])
+        # Patroni keeps running, and so keeps the member in etcd.
+        binary = f"/usr/lib/postgresql/{POSTGRESQL}/bin/postgres"
+        standby.run(f"chmod -x {binary}; kill -QUIT $(head -n 1 /var/lib/postgresql/{POSTGRESQL}/lode/postmaster.pid)")
+        until("Lode misses the standby", lambda: len(cluster.status(primary)["catalog"]["database"]["standbys"]) == 1)
+        self.assertIn(standby.name, [member["name"] for member in cluster.ask_service(primary, 8008, "/cluster")["members"]])
+        self.assertEqual(cluster.sql(primary, COUNT_SLOTS), "0\n")
+        standby.run(f"chmod +x {binary}")
+        cluster.wait_until_whole()
+
+    @unittest.skipIf(DEBIAN == "12", "its Ansible refuses Debian 13 for another reason")
+    def test_04_it_refuses_to_change_the_release_of_debian(self):
+        files = [host.root / "usr/lib/os-release" for host in self.cluster.hosts]
+        for file in files:
+            self.addCleanup(file.write_text, file.read_text())
+        files[0].write_text("ID=debian\nVERSION_ID=12\n")
+        self.assert_refusal_without_changes("run debian 12 and debian 13")
+        for file in files:
+            file.write_text("ID=debian\nVERSION_ID=12\n")
+        self.assert_refusal_without_changes("has a database of PostgreSQL 17, but debian 12 comes with version 15")
 
     def test_04_it_refuses_lost_and_foreign_secrets(self):
         other = self.cluster.directory / "other-secrets"

@@ -16,6 +16,9 @@ service_surveys: "{{ service_hosts | map('extract', hostvars, 'survey') | list }
 # Tasks that wait try every two seconds.
 attempts: "{{ (lode_wait_seconds | int) // 2 }}"
 
-# The version in Debian 12.
-postgresql_version: 15
+# The supported systems, with the PostgreSQL that each has, and the oldest ansible-core that works with its Python.
+systems:
+  debian 12: {postgresql: "15", ansible: "2.14"}
+  debian 13: {postgresql: "17", ansible: "2.18"}
+postgresql_version: "{{ systems[survey.system].postgresql }}"
 ca_file: /etc/lode/ca.crt

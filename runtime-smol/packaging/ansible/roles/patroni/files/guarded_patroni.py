@@ -1,8 +1,9 @@
-"""Starts Debian 12's Patroni, with guards against a former primary that takes the lead again.
+"""Starts Debian's Patroni, with guards against a former primary that takes the lead again.
 
 Patroni records in etcd's key `sync` which members have all acknowledged commits: the primary and its synchronous standby. But
-version 3.0.2 gives a free leader key to any PostgreSQL that runs as a primary, even if that record does not name it. If a primary
-was frozen and its successor has died, it takes the lead, and the other members discard their newer commits to follow it.
+it gives a free leader key to a PostgreSQL that runs as a primary, even if that record does not name it. If a primary was frozen
+and its successor has died, it takes the lead, and the other members discard their newer commits to follow it. Version 4 also
+compares timelines, but may learn them from an outdated etcd member, and checks nothing once it has the key.
 
 The guards make Patroni obey its own record:
 
@@ -17,22 +18,35 @@ import logging
 import sys
 
 import etcd
+
+# Patroni 4 has a circular import, which fails if it begins at patroni.ha.
+import patroni.postgresql
+
+# isort: split
 import patroni.ha
 from patroni.__main__ import main
+from patroni.dcs import Cluster
 from patroni.dcs.etcd import Etcd
 from patroni.version import __version__
-
-# The guards replace internal methods. In another version, they might silently have no effect.
-SUPPORTED_VERSION = "3.0.2"
 
 logger = logging.getLogger(__name__)
 
 
 class GuardedHa(patroni.ha.Ha):
+    """The guards. A subclass for each version of Patroni supplies the three calls that differ."""
+
+    def is_in_record(self) -> bool:
+        raise NotImplementedError
+
+    def record_as_leader(self) -> None:
+        raise NotImplementedError
+
+    def runs_as_primary(self) -> bool:
+        raise NotImplementedError
+
     def may_lead(self) -> bool:
         """The record is empty only in a new cluster."""
-        sync = self.cluster.sync
-        return self.is_paused() or sync.is_empty or sync.matches(self.state_handler.name)
+        return self.is_paused() or self.cluster.sync.is_empty or self.is_in_record()
 
     def is_chosen_by_operator(self) -> bool:
         """A request that names a leader is a switchover, which must not lose commits."""
@@ -49,14 +63,14 @@ class GuardedHa(patroni.ha.Ha):
         is_acquired = super().acquire_lock()
         # Patroni deletes the operator's request before it promotes, so the choice must go into the record now.
         if is_acquired and not self.may_lead() and self.is_chosen_by_operator():
-            self.dcs.write_sync_state(self.state_handler.name, None, index=self.cluster.sync.index)
+            self.record_as_leader()
         return is_acquired
 
     def enforce_primary_role(self, message: str, promote_message: str) -> str:
         """A member can still get the leader key if it freezes just after `is_healthiest_node`."""
         if self.may_lead():
             return super().enforce_primary_role(message, promote_message)
-        if self.state_handler.is_leader():
+        if self.runs_as_primary():
             self.demote("immediate")
         else:
             self.release_leader_key_voluntarily()
@@ -71,9 +85,34 @@ class GuardedHa(patroni.ha.Ha):
         return super()._handle_rewind_or_reinitialize()
 
 
+class GuardedHa3(GuardedHa):
+    def is_in_record(self) -> bool:
+        return self.cluster.sync.matches(self.state_handler.name)
+
+    def record_as_leader(self) -> None:
+        self.dcs.write_sync_state(self.state_handler.name, None, index=self.cluster.sync.index)
+
+    def runs_as_primary(self) -> bool:
+        return self.state_handler.is_leader()
+
+
+class GuardedHa4(GuardedHa):
+    def is_in_record(self) -> bool:
+        return self.cluster.sync.matches(self.state_handler.name, check_leader=True)
+
+    def record_as_leader(self) -> None:
+        self.dcs.write_sync_state(self.state_handler.name, None, quorum=0, version=self.cluster.sync.version)
+
+    def runs_as_primary(self) -> bool:
+        return self.state_handler.is_primary()
+
+
 def load_cluster_from_majority(self: Etcd, path: str) -> object:
     """An etcd member that was frozen or is cut off would otherwise answer with an outdated leader and record."""
-    result = self.retry(self._client.read, path, recursive=True, quorum=True)
+    try:
+        result = self.retry(self._client.read, path, recursive=True, quorum=True)
+    except etcd.EtcdKeyNotFound:
+        return Cluster.empty()
     nodes = {node.key[len(result.key) :].lstrip("/"): node for node in result.leaves}
     return self._cluster_from_nodes(result.etcd_index, nodes)
 
@@ -87,11 +126,21 @@ def renew_leader_key(self: Etcd) -> bool:
     return True
 
 
+def install_guards() -> None:
+    """The guards replace internal methods. In another version, they might silently have no effect."""
+    if __version__ == "3.0.2":
+        patroni.ha.Ha = GuardedHa3
+        Etcd._cluster_loader = load_cluster_from_majority
+    # Debian 13 takes over the bug-fix releases of this series.
+    elif __version__.startswith("4.0."):
+        patroni.ha.Ha = GuardedHa4
+        Etcd._postgresql_cluster_loader = load_cluster_from_majority
+    else:
+        sys.exit(f"{__file__} supports only Patroni 3.0.2 and 4.0, but {__version__} is installed.")
+    Etcd._do_update_leader = renew_leader_key
+
+
 # Patroni imports this file again in the process that starts PostgreSQL.
 if __name__ == "__main__":
-    if __version__ != SUPPORTED_VERSION:
-        sys.exit(f"{__file__} supports only Patroni {SUPPORTED_VERSION}, but {__version__} is installed.")
-    patroni.ha.Ha = GuardedHa
-    Etcd._cluster_loader = load_cluster_from_majority
-    Etcd._do_update_leader = renew_leader_key
+    install_guards()
     main()

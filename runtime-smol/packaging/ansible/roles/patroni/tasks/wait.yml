@@ -6,7 +6,7 @@
     use_proxy: false
   register: patroni_cluster
   until:
-    - service_hosts | difference(patroni_members | selectattr('state', 'eq', 'running') | map(attribute='name') | list) | length == 0
+    - service_hosts | difference(patroni_running) | length == 0
     - "['leader', 'sync_standby'] is subset(patroni_members | map(attribute='role') | list)"
   retries: "{{ attempts }}"
   delay: 2

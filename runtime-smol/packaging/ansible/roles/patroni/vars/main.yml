@@ -9,6 +9,8 @@ patroni_settings:
   synchronous_mode: true
   synchronous_mode_strict: true
   postgresql:
+    # The replication slot of a standby whose PostgreSQL cannot start would keep the log until the primary's disk is full.
+    use_slots: false
     # A former primary drops the commits that it never acknowledged, and becomes a standby. If that fails, its data stays.
     use_pg_rewind: true
     remove_data_directory_on_rewind_failure: false
@@ -23,7 +25,7 @@ patroni_parameters:
   wal_receiver_timeout: 10s
   # After a failover, commits wait until the remaining standby has connected to the new primary.
   wal_retrieve_retry_interval: 1s
-  # Patroni drops the replication slot of an absent standby, which can then catch up only from this reserve.
+  # A standby that was away can catch up only from this reserve.
   wal_keep_size: 4GB
 
 patroni_durability:
@@ -34,3 +36,5 @@ patroni_durability:
 patroni_launcher: /usr/local/lib/lode_guarded_patroni.py
 
 patroni_members: "{{ patroni_cluster.json.members | default([]) }}"
+# Patroni 3 calls a working standby `running`, and Patroni 4 `streaming`.
+patroni_running: "{{ patroni_members | selectattr('state', 'in', ['running', 'streaming']) | map(attribute='name') | list }}"

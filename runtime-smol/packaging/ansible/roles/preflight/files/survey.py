@@ -61,6 +61,7 @@ def survey(address: str, disks: list[str]) -> dict[str, object]:
         "has_etcd": (ETCD / "member").exists(),
         "is_joining_etcd": Path("/etc/lode/etcd-first-start").exists(),
         "has_database": bool(database),
+        "database_versions": [path.parents[1].name for path in database],
         "has_broker": broker.exists(),
         "foreign_database": foreign(databases, [*database, ETCD / "member", Path("/etc/patroni/config.yml")]),
         "foreign_broker": foreign(matching("var/lib/rabbitmq/mnesia/*/schema.DAT"), [broker]),

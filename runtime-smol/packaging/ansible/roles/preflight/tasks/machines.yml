@@ -12,12 +12,31 @@
 - name: Check the operating system and the address
   ansible.builtin.assert:
     that:
-      - survey.system == 'debian 12'
+      - survey.system in systems
       - survey.has_address
     fail_msg: >-
-      The playbook needs Debian 12 and a network interface with the address {{ lode_address }}.
+      The playbook needs Debian 12 or 13, and a network interface with the address {{ lode_address }}.
       This machine runs {{ survey.system }}, and {{ 'has' if survey.has_address else 'does not have' }} that address.
     quiet: true
+
+- name: Check the version of Ansible
+  ansible.builtin.assert:
+    that: ansible_version.full is version(systems[survey.system].ansible, '>=')
+    fail_msg: >-
+      This machine runs {{ survey.system }}, so the control machine needs ansible-core {{ systems[survey.system].ansible }} or later.
+      It has {{ ansible_version.full }}.
+    quiet: true
+
+# Neither PostgreSQL nor RabbitMQ forms a cluster with the version in another release of Debian.
+- name: Check that the services run on one release of Debian
+  ansible.builtin.assert:
+    that: found | length <= 1
+    fail_msg: The machines in lode_services run {{ found | join(' and ') }}. Install the same release on all of them.
+    quiet: true
+  vars:
+    found: "{{ service_surveys | map(attribute='system') | unique | sort }}"
+  when: manages_database or manages_broker
+  run_once: true
 
 - name: Check that the disks are mounted
   ansible.builtin.assert:
@@ -38,6 +57,17 @@
       {{ (survey.foreign_lode if inventory_hostname in lode_hosts else [])
          + (survey.foreign_database if inventory_hostname in service_hosts and manages_database else [])
          + (survey.foreign_broker if inventory_hostname in service_hosts and manages_broker else []) }}
+
+# Patroni would start the new version with an empty directory.
+- name: Refuse to change the version of PostgreSQL
+  ansible.builtin.assert:
+    that: survey.database_versions | difference([postgresql_version | string]) | length == 0
+    fail_msg: >-
+      This machine has a database of PostgreSQL {{ survey.database_versions | join(' and ') }}, but {{ survey.system }} comes with
+      version {{ postgresql_version }}. The playbook does not convert it. Return to the former release of Debian, or restore the
+      catalog to a database of your own and set lode_catalog_url.
+    quiet: true
+  when: inventory_hostname in service_hosts and manages_database
 
 - name: Check that the database is complete
   when: manages_database
