@@ -34,6 +34,11 @@ const SEGMENT_RESERVE_BYTES: u64 = 2 << 20;
 const JOURNAL_PART_OF_DISK: u64 = 64;
 const MAX_JOURNAL_BYTES: u64 = 64 << 20;
 
+/// Each copy of the catalog sets this part of its disk aside, within these limits. Without that reserve, it refuses objects.
+const CATALOG_RESERVE_PART_OF_DISK: u64 = 16;
+const MIN_CATALOG_RESERVE_BYTES: u64 = 2 << 20;
+const MAX_CATALOG_RESERVE_BYTES: u64 = 16 << 20;
+
 /// A file system that the store uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FileSystem {
@@ -42,6 +47,8 @@ pub struct FileSystem {
     pub reserve_bytes: u64,
     pub data_directories: usize,
     pub catalog_copies: u64,
+    /// What those copies have set aside already.
+    pub held_catalog_reserve_bytes: u64,
 }
 
 /// The space that an import takes and frees, up to some key. All sizes are those on the disks, with redundancy.
@@ -186,11 +193,15 @@ impl SpacePlan {
 
     /// The space on a file system that objects cannot have.
     fn overhead_on(&self, index: usize) -> u64 {
-        let FileSystem { space, reserve_bytes, data_directories, catalog_copies } = self.file_systems[index];
+        let FileSystem { space, reserve_bytes, data_directories, catalog_copies, held_catalog_reserve_bytes } =
+            self.file_systems[index];
+        let catalog_reserve = (space.total_bytes / CATALOG_RESERVE_PART_OF_DISK)
+            .clamp(MIN_CATALOG_RESERVE_BYTES, MAX_CATALOG_RESERVE_BYTES);
+        let missing_reserves = (catalog_reserve * catalog_copies).saturating_sub(held_catalog_reserve_bytes);
         let journal_bytes = (space.total_bytes / JOURNAL_PART_OF_DISK).min(MAX_JOURNAL_BYTES);
         let catalog_bytes = self.catalog_bytes.saturating_add(journal_bytes).saturating_mul(catalog_copies);
         let segment_reserves = SEGMENT_RESERVE_BYTES * data_directories as u64;
-        reserve_bytes.saturating_add(segment_reserves).saturating_add(catalog_bytes)
+        reserve_bytes.saturating_add(segment_reserves + missing_reserves).saturating_add(catalog_bytes)
     }
 }
 
@@ -232,6 +243,7 @@ mod tests {
             reserve_bytes: MIB,
             data_directories: 1,
             catalog_copies: u64::from(index < 3),
+            held_catalog_reserve_bytes: 4 * MIB,
         };
         SpacePlan::new("4+2".parse().unwrap(), 6, free_mib.into_iter().enumerate().map(file_system).collect())
     }
@@ -276,6 +288,14 @@ mod tests {
         let empty_objects = vec![(0, 0); 4000];
         assert!(!fits(plan([6, 60, 60, 60, 60, 60]), &empty_objects));
         assert!(fits(plan([60, 60, 60, 60, 60, 6]), &empty_objects));
+    }
+
+    #[test]
+    fn a_catalog_without_its_reserve_takes_that_first() {
+        let mut plan = plan([7; 6]);
+        assert!(fits(plan.clone(), &[(MIB, 0)]));
+        plan.file_systems[0].held_catalog_reserve_bytes = 0;
+        assert!(!fits(plan, &[(MIB, 0)]));
     }
 
     proptest! {

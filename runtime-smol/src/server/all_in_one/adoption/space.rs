@@ -19,6 +19,10 @@ use crate::startup::progress::size;
 use crate::volume::LocalVolume;
 use crate::volume::usage::{self, Leftovers};
 
+/// Where a data directory has the reserve of a mirrored or a single catalog. One in `--catalog-dirs` counts as missing, which is safe.
+const CATALOG_RESERVE_FILES: [&str; 2] =
+    ["lode.sys/catalog-mirror/catalog-reserve", "lode.sys/catalog/catalog.db-reserve"];
+
 /// The places on this machine where the store needs space.
 pub(super) struct StoreSpace {
     data_dirs: Vec<DataDir>,
@@ -140,7 +144,11 @@ impl StoreSpace {
             file_system.reserve_bytes = *reserve_bytes;
         }
         for dir in &self.catalog_dirs {
-            file_system_of(&mut file_systems, dir).catalog_copies += 1;
+            let file_system = file_system_of(&mut file_systems, dir);
+            file_system.catalog_copies += 1;
+            for name in CATALOG_RESERVE_FILES {
+                file_system.held_catalog_reserve_bytes += usage::freed_by_deleting(&dir.path().join(name));
+            }
         }
         file_systems
     }
@@ -171,6 +179,12 @@ pub(super) fn remedy(local: &LocalVolume, frees: bool) -> String {
 }
 
 fn file_system_of<'a>(file_systems: &'a mut FileSystems, dir: &Dir) -> &'a mut FileSystem {
-    let unused = || FileSystem { space: dir.space(), reserve_bytes: 0, data_directories: 0, catalog_copies: 0 };
+    let unused = || FileSystem {
+        space: dir.space(),
+        reserve_bytes: 0,
+        data_directories: 0,
+        catalog_copies: 0,
+        held_catalog_reserve_bytes: 0,
+    };
     file_systems.entry(dir.device()).or_insert_with(unused)
 }
