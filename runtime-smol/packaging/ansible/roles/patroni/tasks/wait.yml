@@ -1,4 +1,4 @@
-- name: Wait until PostgreSQL runs on all machines, with a synchronous standby
+- name: Wait until all standbys follow the primary, one of them synchronously
   ansible.builtin.uri:
     url: https://{{ lode_address }}:8008/cluster
     ca_path: "{{ ca_file }}"
@@ -6,7 +6,7 @@
     use_proxy: false
   register: patroni_cluster
   until:
-    - service_hosts | difference(patroni_running) | length == 0
+    - service_hosts | difference(patroni_working) | length == 0
     - "['leader', 'sync_standby'] is subset(patroni_members | map(attribute='role') | list)"
   retries: "{{ attempts }}"
   delay: 2

@@ -37,4 +37,9 @@ patroni_launcher: /usr/local/lib/lode_guarded_patroni.py
 
 patroni_members: "{{ patroni_cluster.json.members | default([]) }}"
 # Patroni 3 calls a working standby `running`, and Patroni 4 `streaming`.
-patroni_running: "{{ patroni_members | selectattr('state', 'in', ['running', 'streaming']) | map(attribute='name') | list }}"
+patroni_running: "{{ patroni_members | selectattr('state', 'in', ['running', 'streaming']) | list }}"
+patroni_leaders: "{{ patroni_running | selectattr('role', 'eq', 'leader') | list }}"
+# A standby also runs if it has missed more than wal_keep_size. It can then never take over as the synchronous one.
+patroni_followers: >-
+  {{ patroni_running | selectattr('lag', 'defined') | selectattr('lag', 'number') | selectattr('lag', 'lt', 1024 ** 3) | list }}
+patroni_working: "{{ (patroni_leaders + patroni_followers) | map(attribute='name') | list }}"
