@@ -280,7 +280,7 @@ impl MemoryShares {
         if let Some(client) = client
             && bytes > 0
         {
-            let held_after = self.clients.get(client).copied().unwrap_or(0) + bytes;
+            let held_after = self.held_bytes(client) + bytes;
             let is_scarce = free_after < self.limit_bytes / 8;
             if is_scarce && held_after > free_after {
                 return false;
@@ -312,5 +312,9 @@ impl MemoryShares {
     #[must_use]
     pub const fn taken_bytes(&self) -> usize {
         self.taken_bytes
+    }
+
+    fn held_bytes(&self, client: &Client) -> usize {
+        self.clients.get(client).copied().unwrap_or(0)
     }
 }

@@ -3,7 +3,7 @@
 use lode_core::auth::fair_share::Client;
 
 use crate::http::server::Exchange;
-use crate::node::documents::Documents;
+use crate::node::documents::{DocumentError, Documents};
 use crate::node::reply::Misunderstood;
 
 /// All disks of the process share this. It is apart from the budget of an API server in the same process, whose requests hold
@@ -15,5 +15,9 @@ pub(super) async fn read_whole(exchange: &mut Exchange, bytes_max: u64) -> Resul
     let client = Client::of_address(exchange.peer().ip());
     // Boxed, so that the futures of other requests stay small.
     let read = Box::pin(BODIES.read(exchange, client, bytes_max)).await;
-    read.map(|document| document.bytes).map_err(|error| Misunderstood::Body { reason: error.to_string() })
+    match read {
+        Ok(document) => Ok(document.bytes),
+        Err(DocumentError::Body(error)) => Err(Misunderstood::Body { reason: error.to_string() }),
+        Err(DocumentError::NoMemory | DocumentError::Stalled) => Err(Misunderstood::NoMemory),
+    }
 }

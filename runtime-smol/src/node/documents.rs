@@ -116,10 +116,6 @@ impl Documents {
         result
     }
 
-    fn is_scarce(&self) -> bool {
-        self.shares().is_scarce()
-    }
-
     fn shares(&self) -> MutexGuard<'_, Shares> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -132,7 +128,7 @@ impl Reservation<'_> {
         let read = async { exchange.read_body(into).await.map_err(DocumentError::Body) };
         let give_way = async {
             Timer::after(self.pace.time_left()).await;
-            while !self.documents.is_scarce() {
+            while !self.must_give_way() {
                 Timer::after(STALLED_POLL_PERIOD).await;
             }
             Err(DocumentError::Stalled)
@@ -140,6 +136,10 @@ impl Reservation<'_> {
         let count = smol::future::or(read, give_way).await?;
         self.pace.note(count, began.elapsed());
         Ok(count)
+    }
+
+    fn must_give_way(&self) -> bool {
+        self.ticket.as_ref().is_some_and(|ticket| self.documents.shares().must_give_way(ticket))
     }
 }
 

@@ -26,8 +26,8 @@ pub(crate) struct Reply {
     pub(crate) body: Vec<u8>,
 }
 
-/// A request that is malformed, or asks for something that this server does not offer. It never reaches the state
-/// machine.
+/// A request that is malformed, cannot be read, or asks for something that this server does not offer. It never reaches the
+/// state machine.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Misunderstood {
     #[error("the name of the object is invalid: {0}")]
@@ -48,6 +48,8 @@ pub(crate) enum Misunderstood {
     Notes(#[from] NotesError),
     #[error("the body did not arrive: {reason}")]
     Body { reason: String },
+    #[error("the server has no memory free for this request's body")]
+    NoMemory,
     #[error("the request is invalid: {0}")]
     Blobs(#[from] DataResourceError),
     #[error("the body is invalid: {0}")]
@@ -144,6 +146,7 @@ impl Reply {
             Misunderstood::Metadata(_) | Misunderstood::Properties(_) => (StatusCode::BadRequest, "bad_metadata"),
             Misunderstood::Notes(_) => (StatusCode::BadRequest, "bad_notes"),
             Misunderstood::Body { .. } => (StatusCode::BadRequest, "broken_body"),
+            Misunderstood::NoMemory => return Self::refusal(&Refusal::Busy),
             Misunderstood::Blobs(_) => (StatusCode::BadRequest, "bad_target"),
             Misunderstood::BlobsText(_) => (StatusCode::BadRequest, "bad_body"),
             Misunderstood::PutOfVersion => (StatusCode::BadRequest, "put_of_version"),
@@ -167,6 +170,7 @@ impl Reply {
             | Misunderstood::Properties(_)
             | Misunderstood::Notes(_)
             | Misunderstood::Body { .. }
+            | Misunderstood::NoMemory
             | Misunderstood::Blobs(_)
             | Misunderstood::BlobsText(_)
             | Misunderstood::PutOfVersion

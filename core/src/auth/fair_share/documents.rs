@@ -1,14 +1,15 @@
 //! Shares the memory for documents: request bodies such as XML, JSON and forms, which are read whole and then parsed.
 //!
 //! Unlike the body of an object, a document cannot be passed on as it arrives, so it must wait for memory. It asks only once, for
-//! its whole length. No document holds memory while it waits for more, so documents cannot deadlock.
+//! its whole length. No document holds memory while it waits for more, so documents cannot deadlock. One client gets at most
+//! half of the memory, so that it cannot keep the long documents of the others waiting.
 //!
-//! | state     | event                                                          | next                         |
-//! |-----------|----------------------------------------------------------------|------------------------------|
-//! | waiting   | it fits, and all shorter ones that fit were served             | receiving                    |
-//! | waiting   | [`DOCUMENT_WAIT`] has passed                                   | refused                      |
-//! | receiving | its client [has stalled](DocumentPace), and another one waits  | refused; its memory is freed |
-//! | receiving | its request has ended                                          | its memory is freed          |
+//! | state     | event                                                                      | next                         |
+//! |-----------|----------------------------------------------------------------------------|------------------------------|
+//! | waiting   | it fits, and all shorter ones that fit were served                         | receiving                    |
+//! | waiting   | [`DOCUMENT_WAIT`] has passed                                               | refused                      |
+//! | receiving | it [has stalled](DocumentPace), and a client that holds no more is waiting | refused; its memory is freed |
+//! | receiving | its request has ended                                                      | its memory is freed          |
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -65,8 +66,8 @@ impl<T> DocumentShares<T> {
 
     /// Queues a document. Call [`grant`](Self::grant) afterwards.
     pub fn ask(&mut self, client: Client, bytes: usize, waker: T) -> DocumentTicket {
-        // A client never gets all of the memory, so a longer document would wait in vain.
-        let place = Place { bytes: bytes.min(self.memory.limit_bytes / 2), number: self.next_number };
+        // A longer document would wait in vain.
+        let place = Place { bytes: bytes.min(self.client_limit_bytes()), number: self.next_number };
         self.next_number += 1;
         self.waiting.insert(place, Waiter { client: client.clone(), waker });
         DocumentTicket { client, place }
@@ -81,20 +82,29 @@ impl<T> DocumentShares<T> {
 
     /// Gives memory to the waiting documents that fit, and returns their wakers.
     pub fn grant(&mut self) -> Vec<T> {
-        let granted = self.waiting.extract_if(.., |place, waiter| self.memory.take(Some(&waiter.client), place.bytes));
+        let client_limit_bytes = self.client_limit_bytes();
+        let granted = self.waiting.extract_if(.., |place, Waiter { client, .. }| {
+            let is_within_share = self.memory.held_bytes(client) + place.bytes <= client_limit_bytes;
+            is_within_share && self.memory.take(Some(client), place.bytes)
+        });
         granted.map(|(_, waiter)| waiter.waker).collect()
     }
 
-    /// Whether a document waits. Stalled clients must then give way.
+    /// Whether this document must give up its memory if it has stalled. The backlog of a client that holds more is no reason.
     #[must_use]
-    pub fn is_scarce(&self) -> bool {
-        !self.waiting.is_empty()
+    pub fn must_give_way(&self, ticket: &DocumentTicket) -> bool {
+        let held_bytes = self.memory.held_bytes(&ticket.client);
+        self.waiting.values().any(|waiter| self.memory.held_bytes(&waiter.client) <= held_bytes)
     }
 
     /// The memory in use. It never exceeds the limit.
     #[must_use]
     pub const fn taken_bytes(&self) -> usize {
         self.memory.taken_bytes()
+    }
+
+    const fn client_limit_bytes(&self) -> usize {
+        self.memory.limit_bytes / 2
     }
 }
 
@@ -135,17 +145,30 @@ mod tests {
     fn another_client_does_not_wait_and_short_documents_go_first() {
         let mut shares = DocumentShares::new(1600);
         let mut flood: Vec<_> = (0..20).map(|_| shares.ask(client(1), 100, "long")).collect();
-        assert_eq!(shares.grant().len(), 14);
+        assert_eq!(shares.grant().len(), 8);
         let short = shares.ask(client(1), 10, "short");
-        let other = shares.ask(client(2), 100, "other");
+        let other = shares.ask(client(2), 600, "other");
         assert_eq!(shares.grant(), ["other"]);
 
         shares.release(other);
         shares.release(flood.remove(0));
         assert_eq!(shares.grant(), ["short"]);
-        assert!(shares.is_scarce());
         flood.into_iter().chain([short]).for_each(|ticket| shares.release(ticket));
-        assert!(shares.taken_bytes() == 0 && !shares.is_scarce());
+        assert_eq!(shares.taken_bytes(), 0);
+    }
+
+    #[test]
+    fn a_backlog_ends_only_the_stalled_documents_of_clients_that_hold_as_much() {
+        let mut shares = DocumentShares::new(1600);
+        let modest = shares.ask(client(1), 10, ());
+        let greedy = shares.ask(client(2), 800, ());
+        assert_eq!(shares.grant().len(), 2);
+        assert!(!shares.must_give_way(&greedy));
+
+        let _backlog = shares.ask(client(2), 100, ());
+        assert_eq!(shares.grant().len(), 0);
+        assert!(shares.must_give_way(&greedy));
+        assert!(!shares.must_give_way(&modest));
     }
 
     #[test]
