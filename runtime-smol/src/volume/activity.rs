@@ -105,8 +105,10 @@ pub(super) fn watch_closely(
 ) -> Result<bool, Failure> {
     require_no_process(directories)?;
     require_unchanged(directories, activity)?;
-    // A MinIO that had started since the machine did would have left a later trace.
-    if uptime().is_some_and(|uptime| time_since(activity) > uptime) {
+    // A MinIO that had started since the machine did would have left a later trace. That alone proves nothing, because the clock
+    // may have been set forward since.
+    let seems_older_than_boot = uptime().is_some_and(|uptime| time_since(activity) > uptime);
+    if seems_older_than_boot && directories.iter().all(|directory| is_unused_copy(directory)) {
         return Ok(true);
     }
     let readers = FormatReaders::watch(directories).map_err(|error| {
@@ -134,6 +136,15 @@ pub(super) fn watch_closely(
         }
     }
     Ok(true)
+}
+
+/// Whether the disk was copied or restored with its times, and no MinIO has started on it since.
+///
+/// MinIO creates its temporary directory at each start. Only a copy of that is created later than it was last modified.
+fn is_unused_copy(directory: &Path) -> bool {
+    let created = fs::symlink_metadata(temporary_directory(directory)).and_then(|metadata| metadata.created());
+    let touched = last_touched(directory);
+    touched > 0 && created.is_ok_and(|created| created > SystemTime::UNIX_EPOCH + Duration::from_nanos(touched))
 }
 
 fn require_no_process(directories: &[PathBuf]) -> Result<(), Failure> {
