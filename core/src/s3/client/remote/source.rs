@@ -55,25 +55,36 @@ impl Store {
 }
 
 impl Remote {
-    /// If a bucket's directory is renamed, MinIO loses its settings, but still serves its versions and enforces their locks. The first
-    /// page of its versions shows that. A volume finds it out by itself.
+    /// If a bucket's directory is renamed, MinIO loses its settings, but still serves its versions and enforces their locks. Any
+    /// key may be the only one that shows this, so the whole bucket is listed. A volume finds it out by itself.
     async fn with_lost_versioning(self) -> Result<Self, Error> {
         if self.make != Make::Minio || self.versioning.is_some() {
             return Ok(self);
         }
         let suspended = Self { versioning: Some(Versioning::Suspended), ..self.clone() };
-        let sample = match suspended.list("", None, usize::MAX, true).await {
-            Ok(page) => page.versions,
-            Err(error) if error.is_transient() => return Err(error),
-            // A bucket without versioning needs no permission to list versions.
-            Err(_) => return Ok(self),
-        };
-        if sample.iter().all(|version| version.id == "null" && !version.is_marker) {
+        let mut has_versions = false;
+        let mut has_locks = false;
+        let mut after = None;
+        loop {
+            let page = match suspended.list("", after.as_ref(), usize::MAX, true).await {
+                Ok(page) => page,
+                Err(error) if error.is_transient() || after.is_some() => return Err(error),
+                // A bucket without versioning needs no permission to list versions.
+                Err(_) => return Ok(self),
+            };
+            has_versions |= page.versions.iter().any(|version| version.id != "null" || version.is_marker);
+            let mut attributes = page.versions.iter().filter_map(|version| version.attributes.as_ref());
+            has_locks |= attributes.any(|attributes| attributes.legal_hold || attributes.retention.is_some());
+            after = page.next;
+            if after.is_none() || (has_versions && has_locks) {
+                break;
+            }
+        }
+        if !has_versions {
             return Ok(self);
         }
         self.check_versioning().await?;
-        let mut attributes = sample.iter().filter_map(|version| version.attributes.as_ref());
-        if attributes.any(|attributes| attributes.legal_hold || attributes.retention.is_some()) {
+        if has_locks {
             return Ok(Self { versioning: Some(Versioning::Enabled), has_locks: true, ..self });
         }
         Ok(suspended)
