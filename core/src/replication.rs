@@ -36,6 +36,7 @@ pub mod adoption;
 mod attributes;
 mod content;
 mod cross_check;
+mod deployment;
 mod expiry;
 mod features;
 mod headers;
@@ -57,6 +58,7 @@ use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 
+use self::deployment::Deployment;
 use self::expiry::ExpiryForecast;
 pub(crate) use self::features::Features;
 pub(crate) use self::ledger::{KeyRecord, Ledger, Tombstone};
@@ -75,6 +77,12 @@ pub struct Rules {
     pub way: Way,
     /// Identifies the source bucket in the origins of the copies.
     pub site: Site,
+    /// If `site` is that of a MinIO's deployment, this is the site of its address. Copies have that one if their import did not
+    /// know the deployment.
+    pub address_site: Option<Site>,
+    /// Whether copies may have recorded in whole seconds what the source lists in milliseconds. Release 0.2.0 has done so for
+    /// directories.
+    pub may_have_rounded_times: bool,
     /// Only object keys with this prefix are copied.
     pub prefix: String,
     /// Whether an object that is deleted at the source is deleted at the target too.
@@ -173,11 +181,20 @@ impl Rules {
     /// The default rules for an import from this bucket.
     #[must_use]
     pub fn import(source: &Remote) -> Self {
-        let bucket = source.site.unwrap_or_else(|| Site::for_bucket(&source.store().endpoint().host, &source.name));
-        // The import of one folder must not remove what has come from another one.
-        let site =
-            if source.folder().is_empty() { bucket } else { Site::for_bucket(&bucket.to_string(), source.folder()) };
-        Self { way: Way::Import, removes_versions: true, ..Self::replica(site) }
+        let site = import_site(source, &source.store().endpoint().host);
+        let may_have_rounded_times = source.is_volume() || source.is_minio();
+        Self { way: Way::Import, removes_versions: true, may_have_rounded_times, ..Self::replica(site) }
+    }
+
+    /// Makes an import from a running MinIO name its source as an import from its directories does, so that each continues the other.
+    fn for_deployment(self, source: &Remote, deployment: Option<&Deployment>) -> Self {
+        let Some(deployment) = deployment else { return self };
+        Self { site: import_site(source, &deployment.volume_name()), address_site: Some(self.site), ..self }
+    }
+
+    /// Whether this site stands for the source bucket.
+    fn is_source(&self, site: Site) -> bool {
+        site == self.site || Some(site) == self.address_site
     }
 
     /// The default rules for the replication of the bucket that `site` identifies.
@@ -186,6 +203,8 @@ impl Rules {
         Self {
             way: Way::Replica,
             site,
+            address_site: None,
+            may_have_rounded_times: false,
             prefix: String::new(),
             deletes: true,
             removes_versions: false,
@@ -226,6 +245,13 @@ impl Mirror {
     const fn is_target_lode(&self) -> bool {
         self.target.site.is_some()
     }
+}
+
+/// The site of an import's source. `store` names the store, unless that is a Lode, which reports the sites of its buckets.
+fn import_site(source: &Remote, store: &str) -> Site {
+    let bucket = source.site.unwrap_or_else(|| Site::for_bucket(store, &source.name));
+    // The import of one folder must not remove what has come from another one.
+    if source.folder().is_empty() { bucket } else { Site::for_bucket(&bucket.to_string(), source.folder()) }
 }
 
 /// Names this version in a request. Without versioning, the ID is left out, because some stores do not know version IDs at all.

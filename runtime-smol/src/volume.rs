@@ -38,6 +38,8 @@ pub(crate) struct VolumeOptions {
     pub(crate) master_keys: Vec<[u8; 32]>,
     /// MinIO's root credentials. The volume does not say which service accounts belong to them.
     pub(crate) root: Option<Credentials>,
+    /// Whether the operator has named `root` as MinIO's. Otherwise it is Lode's own root key.
+    pub(crate) is_root_certain: bool,
     /// The name under which a plain folder is one bucket.
     pub(crate) single_bucket: Option<String>,
 }
@@ -49,7 +51,12 @@ impl LocalVolume {
         let files = Arc::new(DiskFiles::open(directories));
         let names: Vec<_> = (0..directories.len()).map(|disk| files.directory(disk).display().to_string()).collect();
         let root_password = options.root.as_ref().map(|root| format!("{}:{}", root.id, root.secret.expose()));
-        let secrets = Secrets { ciphers: Arc::new(RingCiphers), master_keys: options.master_keys, root_password };
+        let secrets = Secrets {
+            ciphers: Arc::new(RingCiphers),
+            master_keys: options.master_keys,
+            root_password,
+            is_root_certain: options.is_root_certain,
+        };
         let volume = Volume::open(files.clone(), &names, secrets, options.single_bucket).map_err(Failure::Usage)?;
         Ok(Self { volume: Arc::new(volume), files, root: options.root })
     }

@@ -36,7 +36,7 @@ pub struct ImportedUsers {
     pub(crate) creators: Creators,
 }
 
-/// Maps the name of each user or service account that an import has created to the address of that import's source.
+/// Maps the name of each user or service account that an import has created to the deployment ID of that import's MinIO.
 pub(crate) type Creators = BTreeMap<String, String>;
 
 /// The record of an imported bucket. It outlives the bucket, because deleting the bucket is a local change too.

@@ -126,7 +126,8 @@ pub(super) async fn compare_counts(source: &Remote, listed: &Tally) -> Result<Op
         return Ok(counted.filter(|counted| *counted > listed.keys).map(|counted| {
             format!(
                 "MinIO counts {counted} objects, but lists only {}. Unless the others were deleted since its last scan, \
-                 they are hidden and NOT IMPORTED",
+                 they are hidden and NOT IMPORTED. Stop MinIO, and finish with its directories in place of the URL. Or, if they \
+                 were deleted, repeat the command when its scanner has counted again",
                 listed.keys
             )
         }));
@@ -135,7 +136,8 @@ pub(super) async fn compare_counts(source: &Remote, listed: &Tally) -> Result<Op
     Ok(source.counted_versions().await?.filter(|counted| *counted > versions).map(|counted| {
         format!(
             "the source counts {counted} versions, but lists only {versions}. Unless the others are new, or parts of \
-             unfinished uploads, they are NOT IMPORTED: run `radosgw-admin bucket check`"
+             unfinished uploads, they are NOT IMPORTED. Stop all writes, and abort unfinished uploads. If the count stays, \
+             have the source's operator run `radosgw-admin bucket check --fix --check-objects`. Then repeat the command"
         )
     }))
 }

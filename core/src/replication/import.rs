@@ -19,6 +19,7 @@ use core::time::Duration;
 pub use self::freeing::{IfAbsent, KeptBecause, OldFiles};
 use self::report::note;
 pub use self::report::{Outcome, Report};
+use super::deployment::DeploymentCache;
 use super::settings::{Note, State};
 use super::users::{self, Scope, Unzip};
 use super::{Difference, ImportRules, Mode, Tally};
@@ -63,7 +64,8 @@ pub struct Options {
     pub finishes: bool,
     /// Whether more than a tenth of a bucket may be removed without asking, and locks may be weakened.
     pub removes_any: bool,
-    /// Whether the operator vouches that the source lists all its objects, where the import cannot prove that.
+    /// Whether the operator vouches that the source lists all its objects, where the import cannot prove that. This does not
+    /// override evidence that objects are missing.
     pub trusts_listing: bool,
     /// Whether the target has an encryption key.
     pub can_encrypt: bool,
@@ -194,9 +196,10 @@ impl Import {
             report.notes = imported.unwrap_or_else(|error| vec![note("the users", State::Differs, &error.to_string())]);
         }
         report.notes.extend_from_slice(&self.options.source_notes);
+        let mut deployment = DeploymentCache::default();
         for (source, target) in names {
             let mut outcome = Outcome { source, target, ..Outcome::default() };
-            outcome.error = Box::pin(self.run_on_bucket(step, &mut outcome, watcher)).await.err();
+            outcome.error = Box::pin(self.run_on_bucket(step, &mut deployment, &mut outcome, watcher)).await.err();
             outcome.notes.append(&mut outcome.object_notes);
             self.suggest_options(&mut outcome);
             report.buckets.push(outcome);

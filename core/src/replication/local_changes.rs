@@ -14,10 +14,10 @@ use serde_json::Value;
 use super::admin::old_release;
 use super::listing::PAGE_SIZE;
 use super::plan::Append;
-use super::{Kind, Mirror};
+use super::{Kind, Mirror, Rules};
 use crate::base::json::{self, lenient};
 use crate::catalog::import_record::{Digests, ImportedBucket, digest};
-use crate::object::origin::{Site, Way};
+use crate::object::origin::Way;
 use crate::s3::client::{Error, Remote, Store};
 use crate::s3::lifecycle::{Calendar, Content, Lifecycle};
 
@@ -39,8 +39,8 @@ pub(super) struct LocalChanges<'a> {
     store: &'a Store,
     /// The path and query of the admin call that reads and writes the record.
     path: String,
-    /// Identifies the source bucket.
-    source: Site,
+    /// They identify the source bucket.
+    rules: Rules,
     pub(super) tracking: Tracking,
     /// The digests of the changed object keys.
     changed_keys: BTreeSet<String>,
@@ -114,13 +114,13 @@ impl Mirror {
         if self.rules.way == Way::Replica || self.is_untracked {
             return Ok(ChangedKeys { is_untracked: self.is_untracked, ..ChangedKeys::default() });
         }
-        let local = LocalChanges::read(self.target.store(), &self.target.name, self.rules.site).await?;
+        let local = LocalChanges::read(self.target.store(), &self.target.name, &self.rules).await?;
         Ok(ChangedKeys { is_untracked: local.tracking == Tracking::Off, digests: local.changed_keys })
     }
 }
 
 impl<'a> LocalChanges<'a> {
-    pub(super) async fn read(store: &'a Store, bucket: &str, source: Site) -> Result<Self, Error> {
+    pub(super) async fn read(store: &'a Store, bucket: &str, rules: &Rules) -> Result<Self, Error> {
         let invalid = || Error::broken("this server's record of the import is invalid");
         let path = format!("/-/admin/imported-bucket?bucket={bucket}");
         let response = match store.call("GET", &path, Vec::new()).await {
@@ -132,7 +132,7 @@ impl<'a> LocalChanges<'a> {
         };
         let state = response.state.as_str();
         let record = ImportedBucket::from_json(&response.record).ok();
-        let is_from_same_source = record.as_ref().is_some_and(|record| record.source == source);
+        let is_from_same_source = record.as_ref().is_some_and(|record| rules.is_source(record.source));
         let tracking = match state {
             "deleted" if is_from_same_source => Tracking::Deleted,
             // The bucket was deleted and created again, which has deleted all its objects.
@@ -145,7 +145,7 @@ impl<'a> LocalChanges<'a> {
         let mut local = Self {
             store,
             path,
-            source,
+            rules: rules.clone(),
             tracking,
             changed_keys: BTreeSet::new(),
             settings: Digests::new(),
@@ -169,7 +169,7 @@ impl<'a> LocalChanges<'a> {
         loop {
             let page = target.list("", after.as_ref(), PAGE_SIZE, false).await?;
             let mut origins = page.versions.iter().filter_map(|version| version.origin.as_ref());
-            if origins.any(|origin| origin.way == Way::Import && origin.site == self.source) {
+            if origins.any(|origin| origin.way == Way::Import && self.rules.is_source(origin.site)) {
                 self.tracking = Tracking::Off;
                 return Ok(());
             }
@@ -244,7 +244,7 @@ impl<'a> LocalChanges<'a> {
     }
 
     fn to_update(&self) -> RecordUpdate<'_> {
-        RecordUpdate { source: self.source.to_string(), settings: &self.settings, restart: false }
+        RecordUpdate { source: self.rules.site.to_string(), settings: &self.settings, restart: false }
     }
 
     async fn send(&self, update: RecordUpdate<'_>) -> Result<(), Error> {

@@ -25,6 +25,7 @@ pub use self::item::declared_state;
 use self::plan::Plan;
 use self::record::Record;
 use super::admin::{is_minio, unusable_document};
+use super::deployment::Deployment;
 use super::report::{CHANGED_HERE, MAYBE_CHANGED_HERE};
 use super::settings::{Note, Notes, State};
 use crate::s3::access::BUILT_IN;
@@ -49,7 +50,8 @@ pub enum Scope {
 }
 
 struct Source<'a> {
-    address: &'a str,
+    /// Without it, no account is known to have come from this source.
+    deployment: Option<&'a Deployment>,
     export: &'a Contents,
     /// Its root key, if the import uses that.
     root: Option<&'a Credentials>,
@@ -81,7 +83,8 @@ pub async fn carry(
         Ok(export) => {
             // The export does not name the root key. But a permanent access key that it does not list must be the root key.
             let root = source_key.filter(|key| key.token.is_none() && !export.has_access_key(&key.id));
-            let source = Source { address: &source.endpoint().host, export: &export, root };
+            let deployment = Deployment::ask(source).await?;
+            let source = Source { deployment: deployment.as_ref(), export: &export, root };
             let outcome = import_users(source, here, scope, has_earlier_import, &mut notes).await;
             outcome.map_err(|error| explain_denial(error, "the access key for this store may not add users"))
         }
@@ -118,7 +121,7 @@ fn explain_denial(error: Error, cause: &str) -> Error {
 }
 
 async fn import_users(
-    Source { address, export, root }: Source<'_>,
+    Source { deployment, export, root }: Source<'_>,
     here: &Store,
     scope: Scope,
     has_earlier_import: BoxFuture<'_, Result<bool, Error>>,
@@ -159,12 +162,16 @@ async fn import_users(
     if may_write {
         // Otherwise an import that is killed would take its own changes for local ones in the next run.
         record.forget(&changes.subjects()).await?;
-        record.note_creations(address, plan.added_accounts(&changes).into_iter(), &following_source).await?;
+        record.note_creations(deployment, plan.added_accounts(&changes).into_iter(), &following_source).await?;
     }
     for key in existing.active_keys() {
         let subject = key.kind.subject(key.id);
         notes.about(&subject);
         if plan.refused.contains(&subject) && following_source.contains(&subject) {
+            if export.is_only_unverified(&subject) {
+                notes.add(State::Remark, "the existing one in this store stays enabled, because MinIO may accept it");
+                continue;
+            }
             // The key cannot be updated, and the source may have revoked the secret or the permissions that it has here.
             if may_write {
                 record.forget(&BTreeSet::from([subject])).await?;
@@ -173,7 +180,7 @@ async fn import_users(
             notes.add(State::Remark, "the import disables the existing one in this store until it can be imported");
         } else if !export.has_access_key(key.id) {
             let is_kept = keeps_local_changes && record.is_changed(&subject);
-            if is_kept || !export.is_complete() || !record.was_created_for(&subject, address) {
+            if is_kept || !export.is_complete() || !record.was_created_for(&subject, deployment) {
                 if !key.has_disabled_owner {
                     notes.add(State::Differs, advice_for_extra_key(&key));
                 }

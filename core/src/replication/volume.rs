@@ -67,6 +67,7 @@ pub use self::survey::{KeySize, Survey, VersionSize};
 pub use self::users::unpack_users;
 use self::version::{NULL_ID, UNKNOWN_ID, Version};
 use self::vote::Chosen;
+use super::deployment::Deployment;
 use super::settings::{self, Note, Notes};
 use crate::s3::client::{Addressing, Endpoint};
 
@@ -136,8 +137,8 @@ impl Volume {
             return Err("this is MinIO's data, which has its own buckets. To rename one, use --bucket NAME=NEW".into());
         }
         // The name goes into the origins of the copies. MinIO's ID stays the same if its disks are mounted elsewhere.
-        let name = match layout.id.get(..8) {
-            Some(id) => format!("MinIO's volume {id}"),
+        let name = match Deployment::parse(&layout.id) {
+            Some(deployment) => deployment.volume_name(),
             None => directories.first().cloned().unwrap_or_default(),
         };
         let reader = Reader { files, layout, secrets, single_bucket };

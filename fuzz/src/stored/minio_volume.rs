@@ -29,8 +29,12 @@ struct Direct(Arc<Volume>);
 
 /// Nothing panics, every listing can be parsed, and a version either fails or has exactly the size that was listed.
 pub fn minio_volume(data: &[u8]) {
-    let secrets =
-        Secrets { ciphers: Arc::new(NoCiphers), master_keys: vec![[0; 32]], root_password: Some(String::new()) };
+    let secrets = Secrets {
+        ciphers: Arc::new(NoCiphers),
+        master_keys: vec![[0; 32]],
+        root_password: Some(String::new()),
+        is_root_certain: false,
+    };
     let files = split_files(data);
     let names: Vec<_> = (0..files.0.len()).map(|disk| disk.to_string()).collect();
     let Ok(volume) = Volume::open(Arc::new(files), &names, secrets, None) else { return };

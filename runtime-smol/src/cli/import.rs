@@ -73,10 +73,12 @@ async fn import_directories(args: &ImportStoreArgs, output: Output) -> Result<()
     let buckets = select_buckets(None, &args.buckets).map_err(Failure::Usage)?;
     let source_key = foreign_key::find(args.source_key_file.as_deref(), args.source_profile.as_deref())?;
     let destination = destination::connect(&args.common.cluster, args.rate).await?;
+    let is_root_certain = source_key.is_some();
     // Most people give Lode the root credentials that MinIO had.
     let root = source_key.or_else(|| Some(destination.key.clone()));
     let single_bucket = args.as_bucket.as_ref().map(ToString::to_string);
-    let local = local::open_volume(&directories, VolumeOptions { root, single_bucket, ..VolumeOptions::default() })?;
+    let volume_options = VolumeOptions { root, is_root_certain, single_bucket, ..VolumeOptions::default() };
+    let local = local::open_volume(&directories, volume_options)?;
     if args.follow && local.volume.is_minio() {
         return Err(Failure::Usage(
             "--follow needs the URL of a running MinIO. Its directories can be read only while it is stopped"
@@ -209,6 +211,12 @@ fn require_equal(report: &Report) -> Result<(), Failure> {
             "removals_held",
             "STOPPED before removing more than a tenth of a bucket. Use --dry-run to list what is missing at the \
              source. If those deletions are intended, run the command once with --allow-removals",
+        )
+    } else if report.is_equal() && report.counts_more_than_listed() {
+        (
+            "unproven",
+            "the source counts more objects than it lists, so some may be missing. Follow the advice above: \
+             --trust-listing does not override this",
         )
     } else if report.is_equal() {
         (

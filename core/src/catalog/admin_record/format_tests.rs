@@ -182,8 +182,8 @@ fn import_records_keep_their_bytes() {
     let record = |users: &ImportedUsers| AdminRecord::Import(ImportRecord::Users(Arc::new(users.clone())));
     let mut users = ImportedUsers { digests: [("key alice".into(), "1".into())].into(), ..ImportedUsers::default() };
     assert_stored_as("import users", record(&users), IMPORTED_USERS);
-    users.creators.insert("key alice".into(), "old:9000".into());
-    let text = r#"{"creators":{"key alice":"old:9000"},"digests":{"key alice":"1"},"kind":"imported users"}"#;
+    users.creators.insert("key alice".into(), "0f1e2d3c".into());
+    let text = r#"{"creators":{"key alice":"0f1e2d3c"},"digests":{"key alice":"1"},"kind":"imported users"}"#;
     assert_stored_as("import users", record(&users), text);
 }
 

@@ -9,6 +9,7 @@ use crate::object::Bucket;
 use crate::object::origin::Site;
 use crate::replication::admin::old_release;
 use crate::replication::cross_check::MAX_KEYS;
+use crate::replication::deployment::DeploymentCache;
 use crate::replication::expiry::{ExpiryForecast, RuleOptions};
 use crate::replication::key::is_retryable;
 use crate::replication::local_changes::{LocalChanges, Tracking};
@@ -26,14 +27,16 @@ impl Import {
     pub(super) async fn run_on_bucket(
         &self,
         step: Step,
+        deployment: &mut DeploymentCache,
         outcome: &mut Outcome,
         watcher: &mut dyn Watcher,
     ) -> Result<(), Error> {
         let name = &outcome.target.clone();
         let source = self.open_source(&outcome.source).await?;
-        let rules = self.rules_for(&source);
+        let deployment = Box::pin(deployment.get(&source)).await?;
+        let rules = self.rules_for(&source).for_deployment(&source, deployment);
         let mut target = self.open_target(&source, name).await?;
-        let mut local = LocalChanges::read(&self.target, name, rules.site).await?;
+        let mut local = LocalChanges::read(&self.target, name, &rules).await?;
         if local.tracking == Tracking::New {
             checks::require_objects_in_folder(&source).await?;
         }

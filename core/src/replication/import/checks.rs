@@ -11,6 +11,7 @@ use futures_util::future::{join, join_all};
 use super::report::{Outcome, note};
 use super::{Import, Watcher, report_progress};
 use crate::replication::cross_check::{MAX_KEYS, compare_counts, count_current, find_unlisted};
+use crate::replication::deployment::DeploymentCache;
 use crate::replication::headers::{metadata_bytes, needs_encryption};
 use crate::replication::local_changes::{LocalChanges, Tracking};
 use crate::replication::settings::State;
@@ -57,8 +58,9 @@ impl Import {
     /// Whether any of these buckets was imported before without its local changes being tracked. Each entry has the name at the
     /// source and the name in this store.
     pub(super) async fn has_earlier_import(&self, names: &[(String, String)]) -> Result<bool, Error> {
+        let mut deployment = DeploymentCache::default();
         for (source, name) in names {
-            match self.is_untracked(source, name).await {
+            match self.is_untracked(source, name, &mut deployment).await {
                 Ok(true) => return Ok(true),
                 Err(error) if error.is_transient() => return Err(error),
                 // The work on that bucket reports the error.
@@ -68,10 +70,11 @@ impl Import {
         Ok(false)
     }
 
-    async fn is_untracked(&self, source: &str, name: &str) -> Result<bool, Error> {
+    async fn is_untracked(&self, source: &str, name: &str, deployment: &mut DeploymentCache) -> Result<bool, Error> {
         let source = self.open_source(source).await?;
         let Some(target) = self.open_target(&source, name).await? else { return Ok(false) };
-        let mut local = LocalChanges::read(&self.target, name, Rules::import(&source).site).await?;
+        let rules = Rules::import(&source).for_deployment(&source, deployment.get(&source).await?);
+        let mut local = LocalChanges::read(&self.target, name, &rules).await?;
         local.notice_earlier_import(&target).await?;
         Ok(local.tracking == Tracking::Off)
     }
@@ -101,10 +104,12 @@ impl Import {
         }
     }
 
-    /// Whether the source may have more objects in this bucket than it has listed, and the operator has not ruled that out.
+    /// Whether the source may have more objects in this bucket than it has listed, and the operator has not ruled that out. The
+    /// operator's word does not outweigh the source's own count.
     pub(super) fn doubts_listing(&self, outcome: &Outcome) -> bool {
         let may_lack_disks = self.options.source_notes.iter().any(|note| note.state == State::Unchecked);
-        (outcome.may_hide_keys || outcome.has_doubtful_listing || may_lack_disks) && !self.options.trusts_listing
+        let lacks_proof = outcome.may_hide_keys || outcome.has_failed_check || may_lack_disks;
+        outcome.counts_more || (lacks_proof && !self.options.trusts_listing)
     }
 
     /// Whether encrypted objects can be stored neither with encryption nor without.
@@ -149,9 +154,13 @@ impl Outcome {
                 report_progress(watcher, &self.target, &self.tally, &unlisted);
             }
             Err(error) if error.is_transient() || error.is_general() => return Err(error),
-            Err(error) => self.note_doubtful_listing(&format!("a second kind of listing failed: {error}")),
+            Err(error) => {
+                self.has_failed_check = true;
+                self.note_doubtful_listing(&format!("a second kind of listing failed: {error}"));
+            }
         }
         if let Some(warning) = compare_counts(&mirror.source, &self.tally).await? {
+            self.counts_more = true;
             self.note_doubtful_listing(&warning);
         }
         // Even an empty listing proves nothing, because a delete marker hides keys too, and not every listing shows it.
@@ -160,7 +169,6 @@ impl Outcome {
     }
 
     fn note_doubtful_listing(&mut self, cause: &str) {
-        self.has_doubtful_listing = true;
         self.object_notes.push(note(&format!("the completeness of {}", self.source), State::Unchecked, cause));
     }
 }

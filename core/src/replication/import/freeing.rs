@@ -14,6 +14,7 @@ use futures_util::{StreamExt as _, stream};
 
 use super::report::Outcome;
 use super::{Import, Step};
+use crate::replication::deployment::DeploymentCache;
 use crate::replication::listing::{Detail, Histories, read_history};
 use crate::replication::plan::Planner;
 use crate::replication::{KeyEvents, Kind, Mirror, Tally, version_address};
@@ -120,7 +121,8 @@ impl Import {
         outcome: &mut Outcome,
     ) -> Result<(Remote, Option<Mirror>), Error> {
         if if_absent == IfAbsent::Copy {
-            self.run_on_bucket(Step::Settings { finishes: false }, outcome, &mut ()).await?;
+            let step = Step::Settings { finishes: false };
+            self.run_on_bucket(step, &mut DeploymentCache::default(), outcome, &mut ()).await?;
         }
         let source = self.open_source(&outcome.source).await?;
         let target = self.open_target(&source, &outcome.target).await?;

@@ -43,8 +43,10 @@ pub struct Outcome {
     pub(super) reported_keys: BTreeSet<String>,
     /// Whether the source is of a kind that has objects which no listing shows.
     pub(super) may_hide_keys: bool,
-    /// Whether a check of the source's listing has failed, or has counted more objects.
-    pub(super) has_doubtful_listing: bool,
+    /// Whether a check of the source's listing could not be made.
+    pub(super) has_failed_check: bool,
+    /// Whether the source's statistics count more objects than it has listed.
+    pub(super) counts_more: bool,
 }
 
 impl Report {
@@ -66,6 +68,12 @@ impl Report {
     pub fn unchecked(&self) -> usize {
         let notes = self.buckets.iter().flat_map(|bucket| &bucket.notes).chain(&self.notes);
         notes.filter(|note| note.state == State::Unchecked).count()
+    }
+
+    /// Whether the source counts more objects in any bucket than it has listed. The import is then unproven, whatever the options.
+    #[must_use]
+    pub fn counts_more_than_listed(&self) -> bool {
+        self.buckets.iter().any(|bucket| bucket.counts_more)
     }
 
     /// Whether removals in any bucket wait for the operator.

@@ -62,13 +62,13 @@ impl Planner<'_> {
 
     /// Whether an import may have recorded the original's time with another precision than it is listed with now.
     ///
-    /// A running MinIO lists milliseconds, and its directories are listed in seconds. Release 0.2.0 has recorded the times of plain
-    /// files in seconds too. Without an ETag, the import also compares the content of such a copy.
+    /// Without an ETag, the import also compares the content of such a copy.
     fn differs_only_in_precision(&self, copy: &Listed, original: &Listed) -> bool {
         let in_seconds = |time: WallTime| WallTime::from_millis(time.as_millis() / 1000 * 1000);
         let recorded = original_time(copy);
         let is_file = original.etag.is_empty() && !original.is_marker;
-        let may_differ = self.is_import() && (is_file || !self.is_from_source(copy));
+        let may_be_rounded = is_file || self.rules.may_have_rounded_times;
+        let may_differ = self.is_import() && (may_be_rounded || !self.is_from_source(copy));
         may_differ && (recorded == in_seconds(original.time) || in_seconds(recorded) == original.time)
     }
 
@@ -103,7 +103,7 @@ impl Planner<'_> {
 
     /// Whether this version at the target was copied from this source bucket.
     pub(in crate::replication) fn is_from_source(&self, copy: &Listed) -> bool {
-        copy.origin.as_ref().is_some_and(|origin| origin.site == self.rules.site)
+        copy.origin.as_ref().is_some_and(|origin| self.rules.is_source(origin.site))
     }
 }
 

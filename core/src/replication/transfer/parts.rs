@@ -166,7 +166,7 @@ impl Transfer<'_> {
         let uploads = mirror.target.uploads(&self.version.key).await.unwrap_or_default();
         for (key, upload, origin) in uploads {
             let may_be_ours = match origin {
-                Some(origin) => origin.site == mirror.rules.site,
+                Some(origin) => mirror.rules.is_source(origin.site),
                 // Only Lode lists the origin of an upload. There, an upload without one belongs to a client.
                 None => !mirror.is_target_lode(),
             };

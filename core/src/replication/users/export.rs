@@ -19,7 +19,7 @@ use crate::replication::settings::{Notes, State};
 
 const REQUIRED_FILES: [&str; 6] = ["policies", "groups", "users", "svcaccts", "group_mappings", "user_mappings"];
 
-const OPTIONAL_FILES: [&str; 2] = ["stsuser_mappings", "unreadable"];
+const OPTIONAL_FILES: [&str; 3] = ["stsuser_mappings", "unreadable", "unverified"];
 
 /// The claims that show that a service account's owner signs in through LDAP or OpenID.
 const EXTERNAL_CLAIMS: [&str; 3] = ["ldapUser", "sub", "roleArn"];
@@ -49,6 +49,9 @@ pub(super) struct Contents {
     /// Only the export of a [volume](crate::replication::volume) has this: the cause for each subject whose files cannot be read.
     #[serde(deserialize_with = "json::or_default")]
     unreadable: Option<BTreeMap<String, String>>,
+    /// The unreadable service accounts that MinIO may accept all the same, by their subjects. Only a volume has this, too.
+    #[serde(deserialize_with = "json::or_default")]
+    unverified: BTreeMap<String, Value>,
 }
 
 #[derive(Default, Deserialize)]
@@ -151,6 +154,11 @@ impl Contents {
     /// Whether an account that the export lacks certainly does not exist. A running MinIO sends all files or a broken archive.
     pub(super) fn is_complete(&self) -> bool {
         self.unreadable.as_ref().is_none_or(|subjects| !subjects.contains_key(ALL_USERS))
+    }
+
+    /// Whether this service account is left out only because MinIO's root password is not known.
+    pub(super) fn is_only_unverified(&self, subject: &str) -> bool {
+        self.unverified.contains_key(subject)
     }
 
     pub(super) fn why_unreadable(&self, item: &Item) -> Option<String> {

@@ -3,7 +3,7 @@
 //! The server stores a digest of each one as the import has left it, and computes a digest of each one as it is now. If the two
 //! differ, somebody has changed it here. Each is named by its *subject*, such as `the user ada`.
 //!
-//! The record also says for which source an import has created each account. Only a deletion at that source disables it.
+//! The record also says for which deployment of MinIO an import has created each account. Only a deletion there disables it.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::json;
 use crate::catalog::import_record::{Creators, Digests};
 use crate::replication::admin::{self, old_release, unusable_document};
+use crate::replication::deployment::Deployment;
 use crate::s3::client::{Error, Store};
 
 const PATH: &str = "/-/admin/imported-users";
@@ -77,21 +78,24 @@ impl<'a> Record<'a> {
         self.imported.get(subject).is_some_and(|imported| imported != current)
     }
 
-    pub(super) fn was_created_for(&self, subject: &str, source: &str) -> bool {
-        self.creators.get(subject).is_some_and(|creator| creator == source)
+    pub(super) fn was_created_for(&self, subject: &str, source: Option<&Deployment>) -> bool {
+        self.creators.get(subject).is_some_and(|creator| Some(creator.as_str()) == source.map(Deployment::as_str))
     }
 
     /// Call this before creating the `added` accounts. `listed` is all that the source has. If one of those was created for another
-    /// source, it belongs to both from now on, and neither may disable it.
+    /// source, it belongs to both from now on, and neither may disable it. An unknown source counts as another one.
     pub(super) async fn note_creations(
         &mut self,
-        source: &str,
+        source: Option<&Deployment>,
         added: impl Iterator<Item = String>,
         listed: &BTreeSet<String>,
     ) -> Result<(), Error> {
         let before = self.creators.clone();
-        self.creators.retain(|subject, creator| creator.as_str() == source || !listed.contains(subject));
-        self.creators.extend(added.map(|subject| (subject, String::from(source))));
+        let source = source.map(Deployment::as_str);
+        self.creators.retain(|subject, creator| Some(creator.as_str()) == source || !listed.contains(subject));
+        if let Some(source) = source {
+            self.creators.extend(added.map(|subject| (subject, String::from(source))));
+        }
         if self.creators == before { Ok(()) } else { self.save().await }
     }
 

@@ -2,9 +2,11 @@
 
 use alloc::boxed::Box;
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::ops::Range;
+
+use serde_json::json;
 
 use super::bucket_settings::QUOTA;
 use super::chunks::Chunks;
@@ -50,6 +52,9 @@ impl Volume {
             // MinIO reserves this bucket name for its admin API.
             ("minio", "admin/v3/export-iam") if is_minio => {
                 Answer::document(users::export(&self.reader, self.is_complete))
+            }
+            ("minio", "admin/v3/info") if is_minio => {
+                Answer::document(json!({ "deploymentID": self.reader.layout.id }).to_string())
             }
             ("minio", "admin/v3/get-bucket-quota") if is_minio => {
                 let settings = self.settings(target.query.get("bucket").unwrap_or_default()).map_err(unreadable)?;

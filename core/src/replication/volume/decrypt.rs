@@ -45,6 +45,8 @@ pub struct Secrets {
     pub master_keys: Vec<[u8; 32]>,
     /// MinIO's root credentials as `USER:PASSWORD`. Until April 2021, MinIO encrypted its users with these.
     pub root_password: Option<String>,
+    /// Whether the operator has named these as MinIO's credentials. Otherwise they are Lode's own, which may differ.
+    pub is_root_certain: bool,
 }
 
 #[derive(Clone)]

@@ -16,7 +16,6 @@ use super::vote::Chosen;
 use crate::base::name::escape::{escape_except, is_unreserved, unescape};
 use crate::base::time::WallTime;
 use crate::replication::headers::ENCRYPTION;
-use crate::s3::time::XmlTime;
 use crate::s3::timestamp::Timestamp;
 use crate::s3::xml::Element;
 
@@ -128,15 +127,13 @@ impl Volume {
             element.text("VersionId", &version.id);
             element.shown("IsLatest", entry.is_latest);
             let time = WallTime::from_millis(MAX_MILLIS.min(version.modified_nanos / 1_000_000));
+            // A running MinIO lists milliseconds too, and an import from either continues one from the other.
+            element.shown("LastModified", Timestamp(time));
             if let Ok(Some(file)) = &opened
                 && file.description.etag.is_empty()
             {
                 // Without an ETag, only the time tells two contents of the same size apart.
-                element.shown("LastModified", Timestamp(time));
                 element.optional("LodeBackdated", may_be_backdated(file).then_some(""));
-            } else {
-                // Existing copies have recorded this time, and are recognized by it.
-                element.shown("LastModified", XmlTime(time));
             }
             match &opened {
                 Ok(None) => {}

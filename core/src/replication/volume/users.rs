@@ -32,8 +32,8 @@ const SITE_REPLICATOR: &str = "site-replicator-0";
 
 const DAMAGED: &str = "it is damaged, or has a format that Lode does not know";
 
-const UNVERIFIED: &str = "its token is signed neither with its own secret nor with the given root password, so MinIO refuses it \
-                          too. If MinIO had other root credentials, import with those. Otherwise create a new access key";
+const UNVERIFIED: &str = "its token is signed neither with its own secret nor with the given root password. If MinIO had other \
+                          root credentials, import with those. Otherwise MinIO refuses it too: create a new access key";
 
 /// The files of the export, by their names.
 #[derive(Default, Serialize)]
@@ -47,6 +47,8 @@ struct Export {
     stsuser_mappings: Map<String, Value>,
     /// The cause for each subject that must not be imported.
     unreadable: BTreeMap<String, String>,
+    /// The subjects in `unreadable` that MinIO accepts if it has another root password than the given one.
+    unverified: Map<String, Value>,
     /// Why no user may be imported.
     #[serde(skip)]
     doubt_about_all_users: Option<String>,
@@ -171,9 +173,15 @@ impl Export {
     /// MinIO behaves as if a service account whose token it cannot verify did not exist.
     fn check_foreign_tokens(&mut self, secrets: &Secrets) {
         for (name, foreign) in &self.foreign_tokens {
-            if !token::is_signed_by_root(foreign, secrets) && !token::is_signed_with(foreign, &self.replicator_secret) {
-                self.unreadable.entry(ItemKind::ServiceAccount.subject(name)).or_insert_with(|| UNVERIFIED.into());
+            if token::is_signed_by_root(foreign, secrets) || token::is_signed_with(foreign, &self.replicator_secret) {
+                continue;
             }
+            let subject = ItemKind::ServiceAccount.subject(name);
+            let is_on = self.svcaccts.get(name).is_some_and(|account| account["status"] == "on");
+            if is_on && !secrets.is_root_certain {
+                self.unverified.insert(subject.clone(), json!({}));
+            }
+            self.unreadable.entry(subject).or_insert_with(|| UNVERIFIED.into());
         }
     }
 

@@ -210,7 +210,7 @@ fn open_volume(settings: &Settings, directories: &[PathBuf]) -> Result<LocalVolu
     let root = settings.root.as_ref().map(|root| credentials(&root.key));
     LocalVolume::open(
         directories,
-        VolumeOptions { master_keys: settings.minio_master_keys.clone(), root, single_bucket: None },
+        VolumeOptions { master_keys: settings.minio_master_keys.clone(), root, ..VolumeOptions::default() },
     )
 }
 

@@ -128,7 +128,7 @@ pub(crate) struct ImportStoreArgs {
     /// Count the import as complete although the source may have objects that it does not list
     ///
     /// A running MinIO does not list an object a/b while there is an object a. Look for such objects on its disks first, or
-    /// finish with an import from its directories.
+    /// finish with an import from its directories. This does not help if the source counts more objects than it lists.
     #[arg(long)]
     pub(crate) trust_listing: bool,
 
