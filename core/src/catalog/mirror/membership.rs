@@ -6,13 +6,18 @@
 //! | a quorum has stored that                | the first epoch of the term           | once a quorum has it         |
 //! | a member fails, or is no longer needed  | an epoch without it                   | once a quorum has it         |
 //! | a copy is filled                        | an epoch with it                      | as before                    |
-//! | disks join, return or leave             | an epoch with the old and new voters  | as before                    |
+//! | disks join, return or leave             | a probe: an epoch with no change      | as before                    |
+//! | the new voters have stored that         | an epoch with the old and new voters  | as before                    |
 //! | only half of the voters respond         | the same, with that half as the new   | as before                    |
 //! | quorums of both have stored that        | an epoch with only the new voters     | as before                    |
 //!
 //! A *quorum* is a majority of the voters, or exactly half of them if that is also half of the store's disks. Such a half could not
 //! start again, so it makes itself the only voters. One change of the voters is issued at a time, and none is withdrawn. So if two
 //! disks hang in turn, they cannot each record that the other has no vote.
+//!
+//! A change that names only hanging disks would never end. An idle disk can hang unnoticed, and disks that hang together are reported
+//! one by one. So the new voters must have stored a ballot that was issued after the last news about any disk. If there is none, a
+//! *probe* is issued first.
 //!
 //! A start may adopt any epoch that was issued, even if only one disk has it. That is safe, because a copy gets all commits from
 //! before the first epoch that names it, until a quorum has an epoch that does not.
@@ -151,6 +156,8 @@ pub struct Membership {
     issued_at: Instant,
     /// Whether a quorum has stored the latest ballot.
     is_committed: bool,
+    /// Whether the store's disks, or the health of a site, have changed since the latest ballot was issued.
+    needs_probe: bool,
     /// The latest epoch that a quorum has stored, or the one that the start has adopted. Once commits were unblocked, the next
     /// start adopts this epoch or a later one.
     confirmed: Epoch,
@@ -187,6 +194,7 @@ impl Membership {
             ballot: Ballot { reserved_term: term, epoch: opening.ballot.epoch },
             issued_at: now,
             is_committed: false,
+            needs_probe: false,
             blocked: Some(Blocked { since: now, needed }),
             has_failed: false,
         }
@@ -221,7 +229,7 @@ impl Membership {
         match input {
             MirrorInput::SiteChanged(id, site) => self.site_changed(id, site, &mut effects),
             MirrorInput::SiteRemoved(id) => self.site_removed(now, id, &mut effects),
-            MirrorInput::DisksChanged(disks) => self.disks = Some(disks),
+            MirrorInput::DisksChanged(disks) => self.disks_changed(disks),
             MirrorInput::RoomMeasured(id, room) => self.update_site(id, |state| state.room = Some(room)),
             MirrorInput::BallotStored(id, number) => self.update_site(id, |state| {
                 state.stored = Some(number);
@@ -244,8 +252,14 @@ impl Membership {
         }
     }
 
+    fn disks_changed(&mut self, disks: BTreeSet<DiskId>) {
+        self.needs_probe |= self.disks.as_ref() != Some(&disks);
+        self.disks = Some(disks);
+    }
+
     fn site_changed(&mut self, id: SiteId, site: Site, effects: &mut Vec<MirrorEffect>) {
         if let Some(state) = self.sites.get_mut(&id) {
+            self.needs_probe |= state.site.is_healthy != site.is_healthy;
             state.site = site;
             return;
         }
@@ -316,6 +330,7 @@ impl Membership {
         self.ballot.epoch.members = self.members.keys().copied().collect();
         self.issued_at = now;
         self.is_committed = false;
+        self.needs_probe = false;
         // Catalog directories get it too, although they do not vote. Storing it shows that a site works.
         effects.extend(self.sites.keys().map(|site| MirrorEffect::StoreBallot(*site, self.ballot.clone())));
     }
@@ -351,6 +366,9 @@ impl Membership {
             return;
         }
         if let Some(voters) = self.better_voters(now) {
+            if self.needs_probe {
+                return self.issue_epoch(now, effects);
+            }
             self.ballot.epoch.former_voters = Some(core::mem::replace(&mut self.ballot.epoch.voters, voters));
             return self.issue_epoch(now, effects);
         }

@@ -37,6 +37,7 @@ situations! {
     Outdated: "a start has only stale copies",
     PromiseChecked: "a start is tried without the devices that may fail",
     PromisedDevicesDied: "as many devices die as the status allows",
+    AllStalledBeforeDeaths: "all devices stall before some of them die",
     Complete: "the mirror becomes complete",
     CompleteInDirectory: "the mirror becomes complete in a catalog directory",
     NeedsRecovery: "too many devices have died",

@@ -135,6 +135,9 @@ impl World {
         self.coverage.count(Situation::PromisedDevicesDied);
         let working = self.machine.working_sites();
         let left = self.without_devices(&working, failures);
+        if !is_stopped && self.random.bool() {
+            self.stall_all_devices()?;
+        }
         for site in working.into_iter().filter(|site| !left.contains(site)) {
             self.set_condition(self.machine.directories[site.0].device, Condition::Dead);
         }
@@ -142,7 +145,7 @@ impl World {
             self.crash();
             self.start(false)?;
         }
-        // No time passes, and nobody reports the failures: the commit alone must be enough.
+        // No time passes, and nobody reports the deaths: the commit alone must be enough.
         self.finish_jobs()?;
         let text = format_args!("no commit is acknowledged with {left:?}, although {failures} devices may fail");
         require(self.try_commit()?, "commits_go_on", text)?;
@@ -152,5 +155,15 @@ impl World {
         self.finish_jobs()?;
         let text = format_args!("a start with {left:?} does not open, although the server has gone on with them");
         require(self.would_open(&left)?, "restart_goes_on", text)
+    }
+
+    /// All devices are reported as hanging, and then wake. A disk that spins up looks the same as one that is about to die.
+    fn stall_all_devices(&mut self) -> Checked {
+        self.coverage.count(Situation::AllStalledBeforeDeaths);
+        let devices = 0..self.machine.devices.len();
+        devices.clone().for_each(|device| self.set_condition(device, Condition::Frozen));
+        self.report_changes()?;
+        devices.for_each(|device| self.set_condition(device, Condition::Working));
+        Ok(())
     }
 }

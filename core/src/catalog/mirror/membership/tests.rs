@@ -18,6 +18,10 @@ fn site(number: usize, role: SiteRole) -> Site {
     Site { disk: Some(DiskId::new(number as u64)), device, role, is_healthy: true }
 }
 
+fn unhealthy(number: usize) -> Site {
+    Site { is_healthy: false, ..site(number, SiteRole::Allowed) }
+}
+
 impl Bench {
     /// The first copy is on disk 0.
     fn new(disks: usize, copies: usize) -> Self {
@@ -124,12 +128,47 @@ fn two_of_four_disks_go_on_but_one_does_not() {
 }
 
 #[test]
+fn the_votes_go_to_the_half_that_spins_up_and_not_to_the_half_that_hangs() {
+    for (disks, copies) in [(2, 2), (4, 3)] {
+        let mut bench = Bench::new(disks, copies);
+        let all: Vec<_> = (0..disks).collect();
+        let (waking, hanging) = all.split_at(disks / 2);
+        // The hanging disks are reported last, so for a moment they seem to be the half that works.
+        bench.dead.extend(&all);
+        for number in &all {
+            bench.feed(MirrorInput::SiteChanged(SiteId(*number), unhealthy(*number)));
+        }
+        for number in waking {
+            bench.dead.remove(number);
+            bench.feed(MirrorInput::SiteChanged(SiteId(*number), site(*number, SiteRole::Allowed)));
+        }
+        bench.pass(RETRY_AFTER);
+        bench.kill(hanging);
+        assert_eq!(bench.membership.blocked_since(), None);
+        assert_eq!(bench.voters(), Vec::from_iter(0..waking.len() as u64));
+    }
+}
+
+#[test]
+fn a_drained_disk_keeps_its_vote_while_the_other_disk_hangs() {
+    let mut bench = Bench::new(2, 2);
+    bench.dead.insert(1);
+    bench.feed(MirrorInput::DisksChanged([DiskId::new(1)].into()));
+    bench.kill(&[1]);
+    assert_eq!(bench.membership.blocked_since(), None);
+
+    bench.dead.clear();
+    bench.pass(RETRY_AFTER);
+    assert_eq!(bench.voters(), [1]);
+}
+
+#[test]
 fn a_change_of_the_voters_is_not_withdrawn_if_the_disks_hang_in_turn() {
     let mut bench = Bench::new(2, 2);
-    let unhealthy = |number| Site { is_healthy: false, ..site(number, SiteRole::Allowed) };
-    // Disk 0 may have stored that it is the only voter, although it has not said so.
     bench.dead.extend([0, 1]);
     bench.feed(MirrorInput::SiteChanged(SiteId(1), unhealthy(1)));
+    // Disk 0 answers the probe, and then hangs. It may have stored that it is the only voter, although it has not said so.
+    bench.feed(MirrorInput::BallotStored(SiteId(0), bench.membership.ballot.number()));
     bench.dead.remove(&1);
     bench.feed(MirrorInput::SiteChanged(SiteId(0), unhealthy(0)));
     bench.feed(MirrorInput::SiteChanged(SiteId(1), site(1, SiteRole::Allowed)));
