@@ -22,7 +22,7 @@ class Sources(ProviderCase):
         self.begin(MockCeph(), "counted")
         self.put("a")
         self.source.head_bucket = lambda _: Reply(headers={"x-rgw-object-count": "2"})
-        told = self.importer.text("--yes", status=1)
+        told = self.importer.text("--yes", "--trust-listing", status=1)
         self.assertIn("counts 2 versions, but lists only 1", told)
         self.assertNotIn(EQUAL, told)
 
@@ -49,8 +49,9 @@ class Sources(ProviderCase):
             self.source.s3.put_object(Bucket="hiding", Key=key, Body=b"a")
         usage = f"{self.source.url}/minio/admin/v3/datausageinfo"
         until("MinIO has counted", lambda: signed("GET", usage).json()["objectsCount"] == 2)
-        told = self.importer.text("--yes", "--finish", status=1)
-        self.assertRegex(told, "(?s)counts 2 objects, but lists only 1.*MinIO hides could not be checked")
+        told = self.importer.text("--yes", "--finish", "--trust-listing", status=1)
+        self.assertRegex(told, "(?s)counts 2 objects, but lists only 1.*it is not finished|it is not finished.*counts 2 objects")
+        self.assertRegex(told, "(?s)MinIO hides could not be checked.*--trust-listing does not override")
         self.assertNotIn(EQUAL, told)
 
     def test_versioning_is_enabled_and_suspended_during_the_import(self) -> None:

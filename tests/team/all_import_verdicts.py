@@ -1,17 +1,25 @@
 """More cases for the exit status of `lode import`, most of them with the real MinIO."""
 
 import json
+import shutil
+from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 
 from callers import password, session, unsigned
-from harness import client, code_of, policy, signed
-from importing import Importer, set_versioning
+from harness import ROOT, client, code_of, policy, scratch, signed
+from importing import Importer, listing, set_versioning
 from mc import Mc, Minio
 from minio_volume import let_time_pass
 from mock_s3 import MockStore
-from test_import_verdicts import VerdictCase, expiring_after
+from test_import_directories import write_files
+from test_import_verdicts import FORMAT, VerdictCase, account_files, expiring_after, user_files
 
 TRUST = "--trust-listing"
+
+
+def add(mc: Mc, name: str) -> None:
+    mc.run("admin", "user", "add", "s", name, f"secret-of-{name}").check_returncode()
+    mc.run("admin", "policy", "attach", "s", "readwrite", "--user", name).check_returncode()
 
 
 class FromMinio(VerdictCase):
@@ -38,16 +46,92 @@ class FromMinio(VerdictCase):
         self.assertIn("4 (16 B) copied, 0 changed, 0 removed. Both sides are equal", self.run_import(disk, "--finish"))
         self.assertEqual([self.read(bucket, "a/b") for bucket in ["data", "history"]], [b"a/b", b"a/b"])
 
+    def test_the_directories_bring_what_has_changed_since_the_import_over_s3(self) -> None:
+        minio = self.begin()
+        s3, mc = minio.s3, Mc(minio.url)
+        buckets = ["data", "history", "suspended"]
+        for bucket, status in [("history", "Enabled"), ("suspended", "Suspended")]:
+            s3.create_bucket(Bucket=bucket)
+            set_versioning(s3, bucket, status)
+        for bucket in buckets:
+            for key in ["deleted", "kept", "changed"]:
+                s3.put_object(Bucket=bucket, Key=key, Body=b"old")
+        add(mc, "ada")
+        Importer(self, self.store, minio.url).text("--yes", status=1)
+        self.assertEqual(self.working("ada"), ["ada"])
+
+        for bucket in buckets:
+            s3.put_object(Bucket=bucket, Key="changed", Body=b"new")
+            (version,) = (entry[1] for entry in listing(s3, bucket) if entry[0] == "deleted")
+            s3.delete_object(Bucket=bucket, Key="deleted", VersionId=version)
+        mc.run("admin", "user", "rm", "s", "ada").check_returncode()
+        expected = [[entry[:4] for entry in listing(s3, bucket)] for bucket in buckets]
+        minio.kill()
+        disk = minio.log.parent / "disk"
+        let_time_pass([disk])
+        self.assertIn("3 (9 B) copied, 0 changed, 3 removed", self.run_import(disk, "--finish", "--allow-removals"))
+        self.assertEqual([[entry[:4] for entry in listing(self.store.s3, bucket)] for bucket in buckets], expected)
+        self.assertEqual(self.working("ada"), [])
+
+    def test_another_minio_at_the_same_address_is_another_source(self) -> None:
+        minio = self.begin()
+        minio.s3.put_object(Bucket="data", Key="a", Body=b"a")
+        add(Mc(minio.url), "ada")
+        importer = Importer(self, self.store, minio.url, "--yes", TRUST, "--allow-removals")
+        importer.text()
+        minio.kill()
+        shutil.rmtree(minio.log.parent / "disk")
+        minio.start()
+        minio.s3.create_bucket(Bucket="data")
+        self.assertIn("lode user delete ada", importer.text(status=1))
+        self.assertEqual((self.working("ada"), self.keys("data")), (["ada"], ["a"]))
+
+    def test_an_import_that_may_not_ask_for_the_deployment_disables_nobody_and_can_be_continued(self) -> None:
+        minio = self.begin()
+        mc = Mc(minio.url)
+        for name in ["ada", "mover"]:
+            add(mc, name)
+        exports = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": ["admin:ExportIAM", "admin:GetBucketQuota"]}]}
+        mc.run("admin", "policy", "create", "s", "exports", mc.file("exports.json", exports)).check_returncode()
+        mc.run("admin", "policy", "attach", "s", "exports", "--user", "mover").check_returncode()
+        minio.s3.put_object(Bucket="data", Key="a", Body=b"old")
+        limited = Importer(self, self.store, minio.url, "--yes", TRUST, key=("mover", "secret-of-mover"))
+        limited.text()
+        mc.run("admin", "user", "rm", "s", "ada").check_returncode()
+        self.assertIn("lode user delete ada", limited.text(status=1))
+        self.assertEqual(self.working("ada"), ["ada"])
+
+        # Like those of release 0.2.0, the copies name only the address.
+        minio.s3.put_object(Bucket="data", Key="a", Body=b"new")
+        Importer(self, self.store, minio.url).text("--yes", TRUST, "--no-users")
+        self.assertEqual(self.read("data", "a"), b"new")
+
+    def test_lost_versioning_is_found_beyond_the_first_page(self) -> None:
+        minio = self.begin()
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(lambda number: minio.s3.put_object(Bucket="data", Key=f"a{number}"), range(1001)))
+        set_versioning(minio.s3, "data")
+        ids = [minio.s3.put_object(Bucket="data", Key="z", Body=body)["VersionId"] for body in [b"first", b"second"]]
+        minio.kill()
+        disk = minio.log.parent / "disk"
+        (disk / "data").rename(disk / "renamed")
+        minio.start()
+        Importer(self, self.store, f"{minio.url}/renamed").text("--yes", TRUST)
+        self.assertEqual([entry[1] for entry in listing(self.store.s3, "renamed") if entry[0] == "z"], ids[::-1])
+
+    def test_an_unverified_account_is_disabled_only_with_the_root_key_of_minio(self) -> None:
+        volume = write_files(scratch(), FORMAT | user_files("ada") | account_files("by-root", "ada", "password-of-minio"))
+        Importer(self, self.store, str(volume), key=(ROOT[0], "password-of-minio")).text("--yes")
+        self.assertIn("by-root differs", self.run_import(volume, status=1))
+        self.assertEqual(self.working("by-root"), ["by-root"])
+        Importer(self, self.store, str(volume), key=(ROOT[0], "a-later-password")).text("--yes", status=1)
+        self.assertEqual(self.working("by-root"), [])
+
     def test_only_the_source_that_has_brought_an_account_disables_it(self) -> None:
         first, second = self.begin(), self.begin()
         importers = [Importer(self, self.store, minio.url, "--yes", TRUST) for minio in (first, second)]
         names = ["gone", "of-gone", "shared", "changed"]
         mc = Mc(first.url)
-
-        def add(mc: Mc, name: str) -> None:
-            mc.run("admin", "user", "add", "s", name, f"secret-of-{name}").check_returncode()
-            mc.run("admin", "policy", "attach", "s", "readwrite", "--user", name).check_returncode()
-
         for name in ["gone", "shared", "changed"]:
             add(mc, name)
         add(Mc(second.url), "shared")

@@ -318,7 +318,7 @@ def write_volume(minio: OldMinio, has_absent_disk: bool = False) -> dict[str, An
 
 
 def let_time_pass(disks: list[Path], seconds: int = 1000 * 24 * 3600) -> None:
-    """Makes MinIO's last sign of life older. By default it is then older than this machine's start, so that Lode does not wait at all."""
+    """Makes MinIO's last sign of life older. By default the disks then look like an old copy, so that Lode does not wait at all."""
     for disk in disks:
         temporary = disk / ".minio.sys/tmp"
         for path in [*temporary.glob("*"), temporary] if temporary.exists() else []:

@@ -10,7 +10,7 @@ from pathlib import Path
 from unittest import skipUnless
 
 from adopting import Adopter, assert_serves, minio_files, object_files
-from harness import scratch
+from harness import IS_ALL, scratch
 from minio_volume import MIB
 from test_adoption import ADOPT, FREE, AdoptionCase
 
@@ -69,8 +69,17 @@ class BadDays(AdoptionCase):
 
     def test_a_hidden_minio_that_only_reads_is_noticed_before_the_first_deletion(self) -> None:
         store = self.begin("2025-one-disk")
+        os.utime(self.disks[0] / ".minio.sys/tmp", (time.time() - 100,) * 2)
+        self.assert_hidden_reader_is_noticed(store)
+
+    @skipUnless(IS_ALL, "runs with tests/run --all")
+    def test_a_missing_trace_of_minio_does_not_skip_the_watch(self) -> None:
+        store = self.begin("2025-one-disk")
+        shutil.rmtree(self.disks[0] / ".minio.sys/tmp")
+        self.assert_hidden_reader_is_noticed(store)
+
+    def assert_hidden_reader_is_noticed(self, store: Adopter) -> None:
         system = self.disks[0] / ".minio.sys"
-        os.utime(system / "tmp", (time.time() - 100,) * 2)
         stop = threading.Event()
 
         def read_new_format() -> None:

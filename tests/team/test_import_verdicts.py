@@ -7,12 +7,14 @@ import json
 import os
 import shutil
 import time
+from datetime import UTC, datetime
 
 from harness import LIMIT, ROOT, client, code_of, scratch
 from importing import Importer
 from mock_s3 import MockStore
 from mock_wire import Reply
 from test_import_directories import DirectoriesCase, write_files
+from test_import_settings import recorded_export
 
 IAM = ".minio.sys/config/iam"
 FORMAT = {".minio.sys/format.json": json.dumps({"version": "1", "format": "fs", "id": "0f1e2d3c-0000", "fs": {"version": "2"}})}
@@ -76,6 +78,23 @@ class Verdicts(VerdictCase):
         self.assertEqual((self.read("data", "a"), rule_status()), (b"content", "Disabled"))
         importer.text("--trust-listing")
         self.assertEqual(rule_status(), "Enabled")
+
+    def test_the_url_and_the_directories_of_one_deployment_are_one_source(self) -> None:
+        source = MockStore()
+        self.addCleanup(source.kill)
+        source.s3.create_bucket(Bucket="data")
+        source.server_name = "MinIO"
+        admin = {"admin/v3/info": b'{"deploymentID": "0f1e2d3c-0000"}', "admin/v3/export-iam": recorded_export()}
+        source.intercept = lambda request: Reply(body=admin.get(request.key, b"{}")) if request.bucket == "minio" else None
+        for key in ["changed", "deleted"]:
+            source.put("data", key, b"old").time = datetime(2026, 1, 1, tzinfo=UTC)
+        Importer(self, self.store, source.url).text("--yes", "--trust-listing")
+
+        other = {name: text.replace("0f1e2d3c", "99999999") for name, text in FORMAT.items()}
+        self.run_import(write_files(scratch(), other | {"data/changed": "new"}), "--allow-removals", status=1)
+        self.assertEqual((self.keys("data"), self.read("data", "changed"), self.working("ada")), (["changed", "deleted"], b"old", ["ada"]))
+        self.run_import(write_files(scratch(), FORMAT | {"data/changed": "new"}), "--allow-removals", "--finish")
+        self.assertEqual((self.keys("data"), self.read("data", "changed"), self.working("ada")), (["changed"], b"new", []))
 
     def test_files_that_would_expire_at_once_need_consent(self) -> None:
         folder = write_files(scratch(), {"logs/old": "a", "logs/new": "b", "old": "c"})
