@@ -91,11 +91,11 @@ def client_for(store: Store):
     return make
 
 
-def assert_serves(test: TestCase, store: Store, expected: dict[str, Any]) -> None:
-    """Listings, bytes, headers, settings and permissions are those that MinIO has answered."""
+def assert_serves(test: TestCase, store: Store, expected: dict[str, Any], *, in_seconds: bool = False) -> None:
+    """Listings, bytes, headers, settings and permissions are those that MinIO has answered. `in_seconds` ignores fractions of seconds."""
     found = answers(client_for(store))
-    # Like Amazon, Lode lists whole seconds.
-    expected = json.loads(re.sub(r"(T\d\d:\d\d:\d\d)\.\d+", r"\1", json.dumps(expected)))
+    if in_seconds:
+        found, expected = json.loads(re.sub(r"(T\d\d:\d\d:\d\d)\.\d+", r"\1", json.dumps([found, expected])))
     test.assertEqual(list(found["buckets"]), list(expected["buckets"]))
     for name, bucket in expected["buckets"].items():
         for version, expected_version in zip(found["buckets"][name]["versions"], bucket["versions"], strict=False):

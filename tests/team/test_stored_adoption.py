@@ -23,7 +23,8 @@ class StoredAdoption(unittest.TestCase):
             subprocess.run(restore, check=True, stdout=subprocess.DEVNULL)
         adopted.start()
         store = adopted.store
-        assert_serves(self, store, json.loads((folder / "answers.json").read_text()))
+        # Release 0.2.0 has imported whole seconds.
+        assert_serves(self, store, json.loads((folder / "answers.json").read_text()), in_seconds=True)
         self.assertNotIn("the adoption is complete", store.log.read_text())
 
         # This needs the record of the adoption, and reads every version back.
