@@ -47,6 +47,8 @@ class ForeignRules(unittest.TestCase):
         for name, value, words in [
             ("lifecycle", [*EXPORTED_RULES, moving], "Rule 3, with the ID cold: Transitions"),
             ("lifecycle", [EXPORTED_RULES[0] | {"filter": {"Prefix": "tmp/"}}], '"filter" is unknown'),
+            ("lifecycle", [EXPORTED_RULES[0] | {"Filter": {"Prefix": None}}], "whole bucket"),
+            ("lifecycle", [EXPORTED_RULES[0] | {"Filter": None}], "whole bucket"),
             ("cors", [], "write null"),
             ("cors", json.dumps(CORS_RULES), "without quotes"),
         ]:

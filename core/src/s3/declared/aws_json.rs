@@ -6,7 +6,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::node::{Mistake, Node};
+use super::node::{Mistake, Node, Object};
 use crate::s3::call::BucketSetting;
 use crate::s3::xml::escape_into;
 
@@ -83,6 +83,9 @@ const LIFECYCLE_RULE: &[Field] = &[
     object("Transition", TRANSITION),
     object("NoncurrentVersionTransition", TRANSITION),
 ];
+
+/// The members that narrow a lifecycle rule. Without any, it applies to the whole bucket.
+const SELECTORS: &[&str] = &["Filter", "And", "Prefix", "Tag", "Tags", "ObjectSizeGreaterThan", "ObjectSizeLessThan"];
 
 /// The AWS CLI prints this with the rules, but it is a header.
 const TRANSITION_MINIMUM: &str = "TransitionDefaultMinimumObjectSize";
@@ -189,6 +192,17 @@ pub(super) fn unwrapped<'t>(node: Node<'t>, name: &str) -> Node<'t> {
     }
 }
 
+/// A template writes `null` for a variable that is not set. That must not widen a rule that deletes objects.
+fn refuse_null_selection(object: &Object<'_>) -> Result<(), Mistake> {
+    if SELECTORS.iter().any(|name| object.get(name).is_some()) {
+        return Ok(());
+    }
+    match SELECTORS.iter().find_map(|name| object.get_or_null(name)) {
+        Some(null) => Err(null.mistake("null would select the whole bucket: give a value, or leave the field out")),
+        None => Ok(()),
+    }
+}
+
 impl Field {
     /// The XML document for a JSON value of this shape. A string is taken to be that document already.
     pub(super) fn to_xml(&self, node: Node<'_>) -> Result<String, Mistake> {
@@ -252,6 +266,10 @@ impl Field {
         }
         let names: Vec<_> = self.members.iter().map(|field| field.name).collect();
         let object = node.object(&names)?;
+        // Only a lifecycle rule and its filters have a prefix.
+        if names.contains(&"Prefix") {
+            refuse_null_selection(&object)?;
+        }
         for field in self.translated_members() {
             if let Some(member) = object.get(field.name) {
                 field.write_all(member, xml)?;

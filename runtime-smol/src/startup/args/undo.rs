@@ -153,7 +153,7 @@ pub(crate) struct DefaultUndoArgs {
 /// The length of a window. Zero is off.
 pub(super) fn window(text: &str) -> Result<Duration, String> {
     let length = Length::read(text).filter(|length| *length <= MAX_WINDOW);
-    length.ok_or_else(|| format!("write a length from 1s to {}, such as 7d or 12h, or off", Length(MAX_WINDOW)))
+    length.ok_or_else(|| format!("write a length from 1s to {}, such as 7d, 12h or 1d12h, or off", Length(MAX_WINDOW)))
 }
 
 fn bucket_path(text: &str) -> Result<BucketPath, String> {
