@@ -43,7 +43,7 @@ class BadDays(AdoptionCase):
             subprocess.run(["mount", "-o", f"remount,size={shutil.disk_usage(disk).used + 6 * MIB}", disk], check=True)
         disks = sorted(folder.iterdir())
         before = minio_files(disks)
-        self.assertRegex(Adopter(self, disks).refusal(FREE), "not enough space.* are lacking.*1 unfinished upload")
+        self.assertRegex(Adopter(self, disks).refusal(FREE), "not enough space.* are lacking. The fullest is /.*1 unfinished upload")
         self.assertEqual(minio_files(disks), before)
 
     def test_io_errors_after_freeing_do_not_look_like_minio(self) -> None:

@@ -267,7 +267,7 @@ impl Mirror {
             let redundancy = self.target.redundancy_of(version_address(&self.target, copy)).await?;
             if !redundancy.are_all_disks_online {
                 return Err(Error::broken(
-                    "a disk of this store is missing or failing. Check `lode status`, and try again",
+                    "a disk of this store is missing or failing, and the server's log names it. Bring it back, and try again",
                 ));
             }
             if redundancy.copies >= redundancy.wanted_copies {

@@ -291,7 +291,10 @@ impl Adoption {
             0 => String::new(),
             count => format!(", without the {count} in lode.sys/{LEFT_BEHIND}"),
         };
-        let old_files = if self.local.volume.was_freed() {
+        let old_files = if !self.local.volume.has_all_disks() {
+            "MinIO lacks a disk, so `lode free-minio` cannot delete its files. When you have checked the result, delete all in the \
+             directories except lode.sys yourself"
+        } else if self.local.volume.was_freed() {
             "MinIO's files have been freed, so there is no rollback. If any are left, `lode free-minio` checks and deletes them"
         } else {
             "MinIO's files are untouched. When you no longer want to go back, delete them with `lode free-minio`"

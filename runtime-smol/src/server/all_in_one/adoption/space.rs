@@ -121,13 +121,16 @@ impl StoreSpace {
         } else {
             String::new()
         };
+        let fullest = self.data_dirs.iter().map(|DataDir { dir, .. }| dir).min_by_key(|dir| dir.space().free_bytes);
+        let fullest = fullest.map(|dir| format!(" The fullest is {dir}, with {} free.", size(dir.space().free_bytes)));
         format!(
             "there is not enough space to adopt MinIO's data: with {:#} it needs {}, including the catalog, and {} are free.{freed} \
-             Each disk needs room for its share and its reserves at every moment, so {} are lacking. {}",
+             Each disk needs room for its share and its reserves at every moment, so {} are lacking.{} {}",
             self.form,
             size(plan.needed_bytes()),
             size(plan.free_bytes()),
             size(plan.lacking_bytes()),
+            fullest.unwrap_or_default(),
             remedy(source.local, source.frees)
         )
     }
