@@ -298,9 +298,11 @@ fn read_setting(bucket: &Bucket, name: &str, node: Node<'_>) -> Result<Option<St
     let node = if setting == Some(BucketSetting::Policy) { aws_json::unwrapped(node, "Policy") } else { node };
     let shape =
         if name == outbox::SETTING { Some(&aws_json::NOTIFICATION) } else { setting.and_then(aws_json::shape_of) };
+    // An export has event rules in a form of their own, as a string.
+    let is_exported = name == outbox::SETTING && node.text().is_ok_and(|text| outbox::Rule::all_in(&text).is_some());
     let text = match shape {
-        Some(shape) => shape.to_xml(node)?,
-        None => node.document()?,
+        Some(shape) if !is_exported => shape.to_xml(node)?,
+        Some(_) | None => node.document()?,
     };
     let read = match setting {
         Some(BucketSetting::Acl) => Ok(Some(text)),
