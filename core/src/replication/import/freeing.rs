@@ -35,6 +35,9 @@ const PAUSES_AFTER_A_WRITE: u32 = 13;
 /// An older version that lacks a copy is reported within seconds.
 const PAUSES_OTHERWISE: u32 = 7;
 
+/// A disk that spins up, or is very busy, counts as offline for a while. These pauses add up to 20 s.
+const PAUSES_FOR_A_DISK: u32 = 10;
+
 /// What to do about a version that this store lacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
@@ -263,17 +266,23 @@ impl Mirror {
     }
 
     async fn await_full_redundancy(&self, copy: &Listed, pauses: u32) -> Result<(), Error> {
-        for attempt in 0..pauses {
+        let mut attempt = 0;
+        loop {
             let redundancy = self.target.redundancy_of(version_address(&self.target, copy)).await?;
-            if !redundancy.are_all_disks_online {
+            if redundancy.are_all_disks_online {
+                if redundancy.copies >= redundancy.wanted_copies {
+                    return Ok(());
+                }
+                if attempt >= pauses {
+                    break;
+                }
+            } else if attempt >= PAUSES_FOR_A_DISK {
                 return Err(Error::broken(
                     "a disk of this store is missing or failing, and the server's log names it. Bring it back, and try again",
                 ));
             }
-            if redundancy.copies >= redundancy.wanted_copies {
-                return Ok(());
-            }
             self.target.store().transport().sleep(FIRST_REDUNDANCY_PAUSE * (1 << attempt)).await;
+            attempt += 1;
         }
         let name = format!("{}/{}", self.target.name, copy.key);
         Err(Error::broken(format!("{name} does not have all its copies or shards. Check `lode status`, and try again")))
